@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Discovery;
 using Pinyon.Configuration;
 using Pinyon.Messages;
@@ -120,10 +121,11 @@ public sealed class PinyonOptions
     /// those of <c>HybridCache</c> return, and are replayed as removals. The default is 1.
     /// </summary>
     /// <remarks>
-    /// Discovery must list instances that are not ready. A node that loses members later stays ready and keeps serving,
-    /// but its health check is degraded. If those members are silent, instead of having left or exited, the node also
-    /// refuses updates (see <see cref="UpdateFailoverTimeout"/>). With a value above 1, new nodes that reach only each
-    /// other wait up to 60 seconds while a discovered address is silent.
+    /// Discovery must list instances that are not ready. A node that falls below the minimum later stays ready, but its
+    /// health check is degraded. If the missing members are silent, instead of having left or exited, the node refuses
+    /// updates (see <see cref="UpdateFailoverTimeout"/>). If they are most of its cluster, the node is cut off and uses
+    /// no cache: for 30 seconds, and for as long as it is below this minimum. With a value above 1, new nodes that
+    /// reach only each other wait up to 60 seconds while a discovered address is silent.
     /// </remarks>
     public int MinMembers { get; set; } = 1;
 
@@ -282,9 +284,6 @@ public sealed class PinyonOptions
     /// <summary>Whether the application has registered an <see cref="IMembershipProvider"/> service.</summary>
     internal bool HasMembershipService { get; set; }
 
-    /// <summary>Whether the application supplies the membership provider, as an option or as a service.</summary>
-    internal bool HasCustomMembership => Membership is not null || HasMembershipService;
-
     /// <summary>Returns the IP addresses of this machine.</summary>
     internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
 
@@ -292,40 +291,16 @@ public sealed class PinyonOptions
     internal Func<string, CancellationToken, Task<IPAddress[]>> ResolveHost { get; set; } =
         System.Net.Dns.GetHostAddressesAsync;
 
-    /// <summary>
-    /// The addresses that this node contacts to discover members: the DNS name if one is set, otherwise the gossip
-    /// seeds and the etcd servers.
-    /// </summary>
-    internal HostPort[] DiscoveryAddresses => Dns is { } name ? [name] : [.. Seeds, .. Etcd?.Addresses ?? []];
-
     /// <summary>Returns the value of an environment variable. Tests replace the function.</summary>
     internal Func<string, string?> ReadEnvironment { get; set; } = Environment.GetEnvironmentVariable;
 
     /// <summary>The parsed <see cref="Servers"/>, which are set when the node starts, or null for a member.</summary>
     internal ClientNodeOptions? Client { get; set; }
 
-    internal bool IsClient => !string.IsNullOrEmpty(Servers);
-
-    private bool IsServerlessClient => IsClient && ServerlessVariables.Any(name => ReadEnvironment(name) is [_, ..]);
-
     internal bool AuthenticatesPeers => this is not { PeerSecret: null, PeerSecretFile: null, PeerCertificate: null };
-
-    internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
-
-    /// <summary>Whether the options refer to any member other than this node.</summary>
-    internal bool HasPeers =>
-        Members.Count > 1 || Membership is not null || DiscoveryAddresses.Length > 0 || UsesDatabase;
 
     /// <summary>The table of <c>UseDatabaseDiscovery</c>, or null if that was not called.</summary>
     internal DatabaseDiscoveryOptions? Database { get; set; }
-
-    /// <summary>Whether the members are found through the database, which every other setting replaces.</summary>
-    internal bool UsesDatabase => this is { Database.ReasonToSkip: null, IsClient: false, JoinLocal: null }
-        && this is { Members.Count: 0, HasCustomMembership: false, DiscoveryAddresses: [], Transport: null };
-
-    /// <summary>Whether members are discovered by gossip, DNS or etcd, instead of a list or custom provider.</summary>
-    internal bool UsesDiscovery => Members.Count == 0 && !HasCustomMembership
-        && (DiscoveryAddresses.Length > 0 || PeerEndpoint is not null || UsesDatabase);
 
     /// <summary>This node's entry in <see cref="Members"/>, or null if it is not listed.</summary>
     internal Member? OwnEntry => Members.FirstOrDefault(member => member?.Name == Name);
@@ -366,7 +341,7 @@ public sealed class PinyonOptions
     /// <summary>Turns discovery through the database off, together with the endpoints that were meant for it.</summary>
     internal void SkipDatabase(string reason)
     {
-        if (UsesDatabase) (PeerEndpoint, AdvertisedEndpoint) = (null, null);
+        if (ClusterPlan.Of(this).Kind is ClusterKind.Database) (PeerEndpoint, AdvertisedEndpoint) = (null, null);
         Database = Database! with { ReasonToSkip = reason };
     }
 
@@ -378,8 +353,7 @@ public sealed class PinyonOptions
     {
         if (PeerSecret is { } text) return PeerIdentity.FromSecretText(Name, text, time);
         if (PeerSecretFile is { } secret) return PeerIdentity.FromSecret(Name, secret, loggers, time);
-        if (PeerCertificate is { } files) return PeerIdentity.FromCertificate(Name, files, loggers, time);
-        return UsesDatabase ? PeerIdentity.FromFingerprints(time) : null;
+        return PeerCertificate is { } files ? PeerIdentity.FromCertificate(Name, files, loggers, time) : null;
     }
 
     /// <summary>
@@ -399,7 +373,9 @@ public sealed class PinyonOptions
         MinMembers = MinMembers,
         UpdateFailoverTimeout = UpdateFailoverTimeout,
         Client = Client,
-        HasLocalCache = EnableLocalCache ?? !IsServerlessClient,
+        IsServer = IsServer,
+        HasLocalCache = EnableLocalCache
+            ?? (Client is null || !ServerlessVariables.Any(name => ReadEnvironment(name) is [_, ..])),
         RequestTimeout = RequestTimeout,
         MigrationTimeout = MigrationTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,

@@ -16,7 +16,7 @@ namespace Pinyon.Etcd;
 /// The member list initially contains only this member, and reading the list never waits for etcd. While etcd is
 /// unreachable, the last known list stays in effect.
 /// </remarks>
-internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHealth, IAsyncDisposable, IDisposable
+internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, IAsyncDisposable, IDisposable
 {
     // Two loops run in the background. Each has its own connection to an etcd server, and switches to the next endpoint
     // after a failure:

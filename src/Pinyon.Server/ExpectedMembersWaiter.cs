@@ -1,3 +1,4 @@
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server;
@@ -57,7 +58,8 @@ internal sealed partial class ExpectedMembersWaiter(
             [.. node.Api.Membership.Current.Members.Where(member => member.IsLive).Select(member => member.Name)];
 
         // The member list includes this node even before etcd has its registration.
-        if (options.Node.UsesEtcd && DiscoveryProblem is not null) registered.Remove(node.Self.Name);
+        bool usesEtcd = ClusterPlan.Of(options.Node).Kind is ClusterKind.Etcd;
+        if (usesEtcd && DiscoveryProblem is not null) registered.Remove(node.Self.Name);
         return string.Join(", ", options.ExpectedMembers.Except(registered));
     }
 

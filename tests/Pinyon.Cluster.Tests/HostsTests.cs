@@ -62,34 +62,33 @@ public sealed class HostsTests(ITestOutputHelper output)
     [Theory]
     [InlineData("")]
     [InlineData("default;replicas=1")]
-    public async Task Both_sides_of_a_partition_serve_and_the_newest_writes_win_after_healing(string groups)
+    public async Task Both_halves_of_a_partition_serve_and_the_newest_writes_win_after_healing(string groups)
     {
-        using var network = HostNetwork.Create(3);
+        using var network = HostNetwork.Create(4);
         await using LocalCluster cluster = await StartAsync(network, groups);
-        ServerNode left = cluster.Nodes[0], alone = cluster.Nodes[2];
-        foreach (string name in new[] { "left", "alone", "gone-left", "gone-alone" })
+        ServerNode left = cluster.Nodes[0], right = cluster.Nodes[2];
+        foreach (string name in new[] { "left", "right", "gone-left", "gone-right" })
         {
             await SetAsync(cluster, left, name, "before");
         }
 
-        network.CutOff(network.Hosts[2]);
-        await Task.WhenAll(
-            cluster.SeesAsync(left, 2), cluster.SeesAsync(cluster.Nodes[1], 2), cluster.SeesAsync(alone, 1));
-        await SetAsync(cluster, alone, "left", "older");
+        network.CutOff(network.Hosts[2], network.Hosts[3]);
+        await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 2)));
+        await SetAsync(cluster, right, "left", "older");
         await SetAsync(cluster, left, "left", "newer");
-        await SetAsync(cluster, left, "alone", "older");
-        await SetAsync(cluster, alone, "alone", "newer");
+        await SetAsync(cluster, left, "right", "older");
+        await SetAsync(cluster, right, "right", "newer");
         await DeleteAsync(cluster, left, "gone-left");
-        await DeleteAsync(cluster, alone, "gone-alone");
+        await DeleteAsync(cluster, right, "gone-right");
         long healed = TimeProvider.System.GetTimestamp();
         network.Heal();
-        await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 3)));
+        await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 4)));
         output.WriteLine($"one view after {TimeProvider.System.GetElapsedTime(healed).TotalSeconds:0.0} s");
         await cluster.SettledAsync();
 
         (await Task.WhenAll(cluster.Nodes.Select(cluster.RingAsync))).Distinct().ShouldHaveSingleItem();
-        await ShouldAllBeAsync(cluster, KeysOf("left").Concat(KeysOf("alone")), HttpStatusCode.OK, "newer");
-        await ShouldAllBeAsync(cluster, KeysOf("gone-left").Concat(KeysOf("gone-alone")), HttpStatusCode.NotFound);
+        await ShouldAllBeAsync(cluster, KeysOf("left").Concat(KeysOf("right")), HttpStatusCode.OK, "newer");
+        await ShouldAllBeAsync(cluster, KeysOf("gone-left").Concat(KeysOf("gone-right")), HttpStatusCode.NotFound);
     }
 
     internal static async Task<LocalCluster> StartAsync(HostNetwork network, string groups = "")

@@ -75,7 +75,7 @@ public sealed class UpdatesDuringOutageTests(ITestOutputHelper output) : IAsyncD
         _network.CutOff(_victim.Host!);
         await DelayAsync(seconds: 60);
         using HttpResponseMessage health = await _cluster.GetAsync(_victim, "healthz");
-        (await health.Content.ReadAsStringAsync(Cancellation)).ShouldContain("refuses all updates");
+        (await health.Content.ReadAsStringAsync(Cancellation)).ShouldContain("is cut off");
         ILookup<bool, Update> refusals = _updates.Where(each => each.IsRefused).ToLookup(each => each.Node == _victim);
         _network.Heal();
         await RecoverAsync();
@@ -221,7 +221,7 @@ public sealed class UpdatesDuringOutageTests(ITestOutputHelper output) : IAsyncD
     }
 
     private static bool IsRefusal(RespReply reply) =>
-        reply.IsError && reply.Text.StartsWith("TRYAGAIN", StringComparison.Ordinal);
+        reply.IsError && reply.Text.Split(' ')[0] is "TRYAGAIN" or "LOADING";
 
     /// <summary>One client's updates of the hash, the counter and the lock with the same number.</summary>
     private sealed record Update(

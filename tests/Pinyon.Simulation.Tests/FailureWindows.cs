@@ -200,6 +200,11 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
 
     private void CheckConverged(SimulatedNode node)
     {
+        if (node.Process.WasCutOff && All.TrueForAll(window => window.Outages == 0))
+        {
+            throw new RuleException("A deployment or a kill has cut a node off.", node.Member.Name);
+        }
+
         if (FindProblem(node) is not { } problem) return;
         throw new RuleException(
             $"At the convergence deadline, a node still {problem}.",
@@ -208,6 +213,7 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
 
     private static string? FindProblem(SimulatedNode node) => node.Node.Statistics switch
     {
+        { IsCutOff: true } => "is cut off",
         { Migration.SlotsImporting: > 0 } => "imports slots",
         { Migration.SlotsMigrating: > 0 } => "migrates slots",
         { LinksDown: > 0 } => "counts a member as down",

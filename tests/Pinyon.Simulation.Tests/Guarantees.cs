@@ -24,8 +24,14 @@ internal static class Guarantees
     /// <summary>The time after which the keys of a silent node can be updated again, if clients have tried.</summary>
     public static readonly TimeSpan UpdateFailoverTime = TimeSpan.FromSeconds(13);
 
-    /// <summary>The time in which a node notices that it is cut off, and below its minimum of members.</summary>
+    /// <summary>The time in which a node notices that it is cut off.</summary>
     public static readonly TimeSpan IsolationNoticeTime = TimeSpan.FromSeconds(8);
+
+    /// <summary>The least time for which a node stays cut off while most of its cluster is silent.</summary>
+    public static readonly TimeSpan SeparationTime = TimeSpan.FromSeconds(30);
+
+    /// <summary>The time after most members have died silently in which survivors with their minimum serve.</summary>
+    public static readonly TimeSpan SurvivorResumeTime = TimeSpan.FromSeconds(45);
 
     /// <summary>The time after the last fault in which gossip gives all members the same member list.</summary>
     public static readonly TimeSpan GossipTime = TimeSpan.FromSeconds(60);

@@ -3,13 +3,15 @@ using Microsoft.Extensions.Logging;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// Adds the member losses that a node logs to the events, and prints the node's whole log in a trace. No check depends
-/// on the log.
+/// Adds the member losses that a node logs to the events, records whether the node was ever cut off, and prints its
+/// whole log in a trace.
 /// </summary>
 internal sealed class NodeLogger(string node, SimulatedProcess process, EventLog events) : ILoggerFactory, ILogger
 {
     /// <summary>The ID of the log event for an unreachable member.</summary>
     private const int Lost = 3;
+
+    private const int CutOff = 48;
 
     public void AddProvider(ILoggerProvider provider)
     {
@@ -32,7 +34,8 @@ internal sealed class NodeLogger(string node, SimulatedProcess process, EventLog
         Func<TState, Exception?, string> formatter)
     {
         if (process.IsStopped) return;
-        if (eventId.Id == Lost) events.Add($"{node}: {formatter(state, exception).Split(". ")[0]}");
+        process.WasCutOff |= eventId.Id == CutOff;
+        if (eventId.Id is Lost or CutOff) events.Add($"{node}: {formatter(state, exception).Split(". ")[0]}");
         else process.Trace?.Invoke($"logs: {formatter(state, exception)} {exception}");
     }
 

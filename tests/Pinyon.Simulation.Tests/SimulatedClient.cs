@@ -215,8 +215,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
                 throw new RuleException(
                     "A request failed despite the failover guarantee.",
                     $"{operation.Kind} of {operation.Client} at {operation.Start.Time}: {error!.Message}"),
-            CacheFailure.NotAppliedInTime or CacheFailure.OwnershipConflict or CacheFailure.UpdateRefused =>
-                OperationOutcome.Failed,
+            CacheFailure.NotAppliedInTime or CacheFailure.OwnershipConflict or CacheFailure.UpdateRefused
+                or CacheFailure.NotJoined => OperationOutcome.Failed,
             CacheFailure.OwnerUnreachable when operation.IsUpdate => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,
         },

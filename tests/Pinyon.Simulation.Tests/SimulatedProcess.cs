@@ -28,6 +28,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     /// <summary>The writes to other members that have no reply yet.</summary>
     public List<(string To, PeerRequest Request)> Writes { get; } = [];
 
+    public bool WasCutOff { get; set; }
+
     public bool IsStopped => Stopping.IsCancellationRequested;
 
     public CancellationTokenSource Stopping { get; } = new();

@@ -17,7 +17,7 @@ internal static class OwnAddress
         if ((options.OwnEntry?.Address ?? options.AdvertisedEndpoint) is { } configured) return configured;
         IPAddress? bound = options.PeerEndpoint?.Address;
         bool listensEverywhere = bound is null
-            ? !options.DiscoveryAddresses.All(MemberAddresses.IsLoopback)
+            ? !ClusterPlan.Of(options).Contacts.All(MemberAddresses.IsLoopback)
             : MemberAddresses.IsWildcard(bound);
         IPAddress? only = listensEverywhere ? FindSingle(options.MachineAddresses(), AddressFamily.InterNetwork) : null;
         return new HostPort($"{only ?? bound ?? IPAddress.Loopback}", options.OwnPort);

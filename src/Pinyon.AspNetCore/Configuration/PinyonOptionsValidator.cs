@@ -67,7 +67,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     /// </summary>
     public static IReadOnlyList<string> FindErrors(PinyonOptions options)
     {
-        IEnumerable<string> errors = (options.IsClient ? ClientRules : Rules)
+        IEnumerable<string> errors = (ClusterPlan.Of(options).Kind is ClusterKind.Client ? ClientRules : Rules)
             .Where(rule => !rule.Inputs.Any(options.HasConfigurationError))
             .SelectMany(rule => rule.Validate(options));
         return [.. options.ConfigurationErrors.Union(errors)];
@@ -133,8 +133,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         {
             yield return $"{weight} must be from 1 to {Member.MaxWeight}, not {options.Weight}.";
         }
-        else if (options.Weight != 1
-            && options is not ({ UsesDiscovery: true, Dns: null, UsesDatabase: false } or { JoinLocal: true }))
+        else if (options.Weight != 1 && !ClusterPlan.Of(options).IsFoundByRunId)
         {
             yield return $"{weight} must be 1 unless members use gossip or etcd; no other provider publishes weights.";
         }
@@ -143,7 +142,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         [
             (Seeds, options.Seeds.Count > 0),
             (Dns, options.Dns is not null),
-            (Etcd, options.UsesEtcd),
+            (Etcd, options.Etcd?.Addresses.Count > 0),
             (Members, options.Members.Count > 0),
             (nameof(options.Membership), options.Membership is not null),
             (nameof(IMembershipProvider), options is { Membership: null, HasMembershipService: true }),
@@ -187,7 +186,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (bool IsSet, string Option, string Conflict)[] conflicts =
         [
             (options.Members.Count > 0, Members, $"lists each member's name and port; {OtherProvider}"),
-            (options.HasCustomMembership, nameof(IMembershipProvider), $"cannot learn them; {OtherProvider}"),
+            (ClusterPlan.Of(options).Kind is ClusterKind.Custom, nameof(IMembershipProvider),
+                $"cannot learn them; {OtherProvider}"),
             (options.Dns is not null, Dns, $"needs the same port on all members; {OtherProvider}"),
             (options.AdvertisedEndpoint is not null, Advertised,
                 "has a fixed port; remove it, and listen on the address at which other members reach this node"),
@@ -207,13 +207,14 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidateOwnAddress(PinyonOptions options)
     {
-        if (!options.UsesDiscovery || options is { UsesDatabase: true, AdvertisedEndpoint: null }) yield break;
+        var plan = ClusterPlan.Of(options);
+        if (!plan.IsDiscovered || (plan.Kind is ClusterKind.Database && options.AdvertisedEndpoint is null)) yield break;
 
         // Check that other members can reach this node's address; a loopback address is an error if they are on other
         // machines. If PeerEndpoint is set explicitly, only seeds count as other members, because members on one
         // machine may use a remote etcd server or DNS name.
         HostPort own = OwnAddress.Resolve(options);
-        IEnumerable<HostPort> others = options.PeerEndpoint is null ? options.DiscoveryAddresses : options.Seeds;
+        IEnumerable<HostPort> others = options.PeerEndpoint is null ? plan.Contacts : options.Seeds;
         if (MemberAddresses.ExplainUnreachable(own, others) is not { } reason) yield break;
 
         string advertised = options.Describe(Advertised);
@@ -230,8 +231,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidateAdvertisedEndpointIsUsed(PinyonOptions options)
     {
-        if (options.AdvertisedEndpoint is null || options.JoinLocal is true) yield break;
-        if (options.UsesDiscovery || options.Members.Count > 0 || options.HasCustomMembership) yield break;
+        if (options.AdvertisedEndpoint is null || ClusterPlan.Of(options).Kind is not ClusterKind.Alone) yield break;
         yield return $"{options.Describe(Advertised)} has no effect, because this node has no cluster; remove it, or "
             + $"set {options.Describe(Seeds)}, {options.Describe(Dns)} or {options.Describe(Peer)}.";
     }
@@ -281,7 +281,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidatePeerPortIsProtected(PinyonOptions options)
     {
-        if (options.AuthenticatesPeers || options.InsecurePeers || options.UsesDatabase) yield break;
+        var plan = ClusterPlan.Of(options);
+        if (options.AuthenticatesPeers || options.InsecurePeers || plan.Kind is ClusterKind.Database) yield break;
 
         string risk = "where non-members could read and write all entries; "
             + $"give all members {options.Describe(Secret)}, or allow it with {options.Describe(Insecure)}.";
@@ -289,12 +290,11 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         {
             if (!IPAddress.IsLoopback(endpoint.Address)) yield return $"{options.Describe(Peer)} is {endpoint}, {risk}";
         }
-        else if (options is { HasPeers: true, OwnEntry: { } own } && !MemberAddresses.IsLoopback(own.Address))
+        else if (plan.HasPeerPort && options.OwnEntry is { } own && !MemberAddresses.IsLoopback(own.Address))
         {
             yield return $"{options.Describe(Members)} puts this node at {own.Address}, {risk}";
         }
-        else if (options.UsesDiscovery
-            && !options.DiscoveryAddresses.Append(OwnAddress.Resolve(options)).All(MemberAddresses.IsLoopback))
+        else if (plan.IsDiscovered && !plan.Contacts.Append(OwnAddress.Resolve(options)).All(MemberAddresses.IsLoopback))
         {
             yield return $"Members on other machines need an open peer port on this node, {risk}";
         }

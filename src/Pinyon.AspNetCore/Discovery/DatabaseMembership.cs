@@ -11,7 +11,7 @@ namespace Pinyon.AspNetCore.Discovery;
 /// in the application's database. See docs/internals/decisions.md#database-discovery.
 /// </summary>
 /// <remarks>While the table cannot be read, the latest rows stay in effect.</remarks>
-internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry, IIntroductionReceiver
+internal sealed class DatabaseMembership : PollingMembership, IDiscovery, IMemberRegistry, IIntroductionReceiver
 {
     /// <summary>Stands for the table in the handshake, where an introduction needs a common address.</summary>
     public static readonly HostPort CommonAddress = new("database", 1);
@@ -60,6 +60,8 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry, I
         _credentials = identity.Credentials as FingerprintCredentials;
         _credentials?.OnUnknownCertificate = _poller.RequestRead;
     }
+
+    IMemberRegistry IDiscovery.Registry => this;
 
     public IEnumerable<HostPort> ReportedAddresses => Addresses.ReportedAddresses;
 

@@ -29,6 +29,9 @@ internal static class NodeFactory
     public static PinyonOptions GetOptions(IServiceProvider services, string? key) =>
         services.GetRequiredKeyedService<NodeSetup>(key).Options;
 
+    private static ClusterPlan GetPlan(IServiceProvider services, string? key) =>
+        services.GetRequiredKeyedService<NodeSetup>(key).Plan;
+
     /// <summary>
     /// Creates the options for connections between members. The outgoing transport and the peer port share these
     /// options, and so have the same limits.
@@ -36,23 +39,25 @@ internal static class NodeFactory
     public static PeeringOptions CreatePeeringOptions(IServiceProvider services, string? key)
     {
         PinyonOptions options = GetOptions(services, key);
+        ClusterKind kind = GetPlan(services, key).Kind;
+        TimeProvider time = services.GetTimeProvider();
 
         // A client reports a node of another cluster itself, with the fix for its own settings.
-        ILogger logger = options.IsClient
+        ILogger logger = kind is ClusterKind.Client
             ? NullLogger.Instance
             : services.GetRequiredService<ILoggerFactory>().CreateLogger<PinyonNode>();
         return new PeeringOptions
         {
-            Verifier = new ClusterVerifier(options.ClusterName, new ForeignNodeLog(logger, services.GetTimeProvider())),
+            Verifier = new ClusterVerifier(options.ClusterName, new ForeignNodeLog(logger, time)),
             MaxInFlightBytes = options.MaxInFlightBytes,
             MemoryPlan = options.MemoryPlan,
-            Identity =
-                options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
+            Identity = options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), time)
+                ?? (kind is ClusterKind.Database ? PeerIdentity.FromFingerprints(time) : null),
             Tunnel = GetTunnel(services, key),
             InsecurePeers = options.InsecurePeers,
             CoalescesRequests = options.IsServer,
             MaxConnections = FileDescriptorBudget.GetPeerConnections(FileDescriptorBudget.Limit),
-            TimeProvider = services.GetTimeProvider(),
+            TimeProvider = time,
         };
     }
 
@@ -68,7 +73,8 @@ internal static class NodeFactory
         IPeerTransport transport = options.Transport
             ?? services.GetKeyedService<IPeerTransport>(key)
             ?? services.GetRequiredKeyedService<PeerTransport>(key);
-        PinyonNodeOptions node = options.IsClient
+        ClusterPlan plan = GetPlan(services, key);
+        PinyonNodeOptions node = plan.Kind is ClusterKind.Client
             ? CreateClientOptions(options, transport)
             : CreateMemberOptions(services, options, transport, key);
         if (node.WaitForJoin && options.Transport is null)
@@ -92,7 +98,7 @@ internal static class NodeFactory
         var created = new PinyonNode(node);
         var health = new NodeHealthCheck(created, services.GetService<IHostApplicationLifetime>());
         created.Api.AddReportSource(new HostReportSource(health, identity));
-        created.Reporter.LinkMonitor.IsEnabled = !options.IsClient && NeedsPeerPort(options);
+        created.Reporter.LinkMonitor.IsEnabled = plan.HasPeerPort;
         return created;
     }
 
@@ -119,9 +125,10 @@ internal static class NodeFactory
                 + $"first snapshot, or set {options.Describe(nameof(options.Name))} to a listed name.");
         }
 
-        if (options.HasCustomMembership) ThrowIfAdvertisedEndpointDiffers(options, membership, key);
+        ClusterPlan plan = GetPlan(services, key);
+        if (plan.Kind is ClusterKind.Custom) ThrowIfAdvertisedEndpointDiffers(options, membership, key);
         ThrowIfZoneIsIgnored(options, membership);
-        if (options.MinMembers > 1 && !NeedsPeerPort(options))
+        if (options.MinMembers > 1 && !plan.HasPeerPort)
         {
             throw new StartupException(
                 $"{options.Describe(nameof(options.MinMembers))} is {options.MinMembers}, but this node has no way "
@@ -129,18 +136,18 @@ internal static class NodeFactory
         }
 
         PinyonNodeOptions node = options.ToNodeOptions(membership, transport);
-        node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(options);
+        node.WaitForJoin = options.MigratesSlots && plan.HasPeerPort;
         return node;
     }
 
     /// <summary>Creates the membership provider that a node uses unless the application supplies its own.</summary>
     public static IMembershipProvider CreateBuiltInMembership(IServiceProvider services, string? key) =>
-        GetOptions(services, key) switch
+        GetPlan(services, key).Kind switch
         {
-            { UsesDiscovery: false } options => options.CreateStaticMembership(),
-            { UsesDatabase: true } => CreateDatabaseMembership(services, key),
-            { Dns: null, UsesEtcd: false } => CreateGossip(services, key),
-            _ => CreateServiceDiscovery(services, key),
+            ClusterKind.Local or ClusterKind.Gossip => CreateGossip(services, key),
+            ClusterKind.Dns or ClusterKind.Etcd => CreateServiceDiscovery(services, key),
+            ClusterKind.Database => CreateDatabaseMembership(services, key),
+            _ => GetOptions(services, key).CreateStaticMembership(),
         };
 
     private static GossipMembership CreateGossip(IServiceProvider services, string? key)
@@ -152,7 +159,7 @@ internal static class NodeFactory
                 Self = CreateLocalMember(options),
                 Seeds = [.. options.Seeds],
                 WaitForJoin = true,
-                HasTemporarySeeds = services.GetRequiredKeyedService<NodeSetup>(key).JoinsLocalInstances,
+                HasTemporarySeeds = GetPlan(services, key).Kind is ClusterKind.Local,
             },
             services.GetRequiredService<ILoggerFactory>());
     }
@@ -204,16 +211,19 @@ internal static class NodeFactory
         var node = services.GetRequiredKeyedService<PinyonNode>(key);
         var peering = services.GetRequiredKeyedService<PeeringOptions>(key);
         var lifetime = services.GetService<IHostApplicationLifetime>();
-        if (options.IsClient) return new(server: null, setup, peering.Identity) { Node = node, Lifetime = lifetime };
+        if (setup.Plan.Kind is ClusterKind.Client)
+        {
+            return new(server: null, setup, peering.Identity) { Node = node, Lifetime = lifetime };
+        }
 
-        peering.Verifier.IsFoundByRunId = options is { UsesDiscovery: true, Dns: null, UsesDatabase: false };
-        if (!options.UsesDiscovery)
+        peering.Verifier.IsFoundByRunId = setup.Plan.IsFoundByRunId;
+        if (!setup.Plan.IsDiscovered)
         {
             peering.Verifier.ListAddresses = () => node.Api.Membership.Current.Members.Select(member => member.Address);
         }
 
-        PeerServer? server = GetPeerEndPoint(options, node) is { } endpoint
-            ? new PeerServer(node, endpoint, peering, loggers) { ListenSocket = setup.Listener }
+        PeerServer? server = setup.Plan.HasPeerPort
+            ? new PeerServer(node, GetPeerEndPoint(options, node), peering, loggers) { ListenSocket = setup.Listener }
             : null;
         return new NodeHostedService(server, setup, peering.Identity)
         {
@@ -257,16 +267,8 @@ internal static class NodeFactory
         throw new InvalidOptionsException(key ?? "", [error], isDevelopment: false);
     }
 
-    private static bool NeedsPeerPort(PinyonOptions options) =>
-        options.PeerEndpoint is not null
-        || options.HasPeers
-        || options.HasMembershipService;
-
-    private static IPEndPoint? GetPeerEndPoint(PinyonOptions options, PinyonNode node) =>
-        options.PeerEndpoint
-        ?? (NeedsPeerPort(options)
-            ? new IPEndPoint(GetDefaultListenAddress(options, node.Self.Address.Host), node.Self.Address.Port)
-            : null);
+    private static IPEndPoint GetPeerEndPoint(PinyonOptions options, PinyonNode node) => options.PeerEndpoint
+        ?? new IPEndPoint(GetDefaultListenAddress(options, node.Self.Address.Host), node.Self.Address.Port);
 
     /// <summary>
     /// Returns the IP address on which the peer port listens by default, normally the wildcard address (all

@@ -29,9 +29,11 @@ internal sealed class NodeSetup : IDisposable
         WarnAboutGroupsNotInCode();
         IHostEnvironment? host = services.GetService<IHostEnvironment>();
         DatabaseLocation? database = LocateDatabase();
-        bool isUnconfigured = Options.JoinLocal is null && HasNoClusterConfiguration(services, key);
+        bool isUnconfigured = HasNoClusterConfiguration(services, key);
+        if (isUnconfigured && IsRunByDeveloper(host)) Options.JoinLocal = true;
+        Plan = ClusterPlan.Of(Options);
         bool hasDefaultCluster = Options.ClusterName == new PinyonOptions().ClusterName;
-        if (Options.IsClient)
+        if (Plan.Kind is ClusterKind.Client)
         {
             var servers = ValueParsers.ListOf(Options.Servers!, ValueParsers.Address);
             Options.Client = new ClientNodeOptions(servers.Value) { ResolveAsync = ResolveAsync };
@@ -48,16 +50,13 @@ internal sealed class NodeSetup : IDisposable
             // The server has already opened the port, because its log exporter needs the node's final name.
             FreePeerPort port = services.GetService<FreePeerPort>() ?? FreePeerPort.Open(endpoint.Address, Options);
             _freePort = UsePort(port, makeNameUnique: true);
-
-            // Use the local instances as seeds only if nothing else leads to them. A node that joined a local instance
-            // while its configured seeds were down would never join the cluster of those seeds.
-            if (Options is { JoinLocal: not false, DiscoveryAddresses: [] })
+            if (Plan.Kind is ClusterKind.Local)
             {
                 string cluster = hasDefaultCluster ? CreateLocalClusterName(host, key) : Options.ClusterName;
                 _localRegistry = JoinLocalInstances($"{cluster}\n{endpoint.Address}");
             }
         }
-        else if (Options.JoinLocal is true || (isUnconfigured && IsRunByDeveloper(host)))
+        else if (Plan.Kind is ClusterKind.Local)
         {
             if (hasDefaultCluster) Options.ClusterName = CreateLocalClusterName(host, key);
             _freePort = UsePort(FreePeerPort.Open(IPAddress.Loopback, Options), makeNameUnique: HasDefaultName);
@@ -69,15 +68,15 @@ internal sealed class NodeSetup : IDisposable
         }
     }
 
+    /// <summary>The plan, resolved before ports and seeds were filled in.</summary>
+    public ClusterPlan Plan { get; }
+
     public PinyonOptions Options { get; }
 
     public ILogger Logger { get; }
 
     /// <summary>The socket of an automatically chosen peer port, or null if no port was chosen automatically.</summary>
     public Socket? Listener => _freePort?.Listener;
-
-    /// <summary>Whether the node's seeds are the other instances that were running on this machine.</summary>
-    public bool JoinsLocalInstances => _localRegistry is not null;
 
     private bool HasDefaultName => Options.Name == Environment.MachineName && Options.PeerCertificate is null;
 
@@ -127,13 +126,10 @@ internal sealed class NodeSetup : IDisposable
 
     private bool HasNoClusterConfiguration(IServiceProvider services, string? key)
     {
-        // Check whether a custom membership provider or transport is registered, but do not resolve it. Resolving would
-        // be circular: a provider may depend on the transport, which depends on the options that this class is still
-        // building.
+        // Do not resolve a custom transport, because it depends on the options that this class is still building.
         var known = services.GetRequiredService<IServiceProviderIsKeyedService>();
-        return Options is { Members.Count: 0, HasPeers: false, Transport: null }
-            && Options is { PeerEndpoint: null, AdvertisedEndpoint: null }
-            && !known.IsKeyedService(typeof(IMembershipProvider), key)
+        return ClusterPlan.Of(Options).Kind is ClusterKind.Alone
+            && Options is { JoinLocal: null, Transport: null }
             && !known.IsKeyedService(typeof(IPeerTransport), key);
     }
 
@@ -157,7 +153,7 @@ internal sealed class NodeSetup : IDisposable
     private DatabaseLocation? LocateDatabase()
     {
         if (Options.Database is null) return null;
-        if (Options.UsesDatabase)
+        if (ClusterPlan.Of(Options).Kind is ClusterKind.Database)
         {
             if (Options.Database.Table.Locate() is { } location) return location;
             Options.SkipDatabase("the context is not relational");

@@ -11,9 +11,9 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// changes from joining to ready to draining. It is separated while another node has taken this node's name.
 /// </summary>
 /// <remarks>
-/// A node reports waiting while it cannot join its cluster, and serves every key in all other states. It reports
-/// joining until it has received its slots and replicas for the first time, which makes a rolling upgrade wait. Later
-/// problems with members never make a node unready, because all nodes would leave the load balancer at the same time.
+/// A node reports waiting while it cannot join its cluster. It reports joining until it has received its slots and
+/// replicas for the first time, which makes a rolling upgrade wait. Later, only a server that is cut off from most of
+/// its cluster becomes unready. An application then stays ready, because it works without its cache.
 /// </remarks>
 internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime? lifetime) : IHealthCheck
 {
@@ -24,7 +24,9 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
             if (node.Api.Health.IsLeaving || isHostStopping) return Draining;
             if (node.Api.Health.IsSeparated) return Separated;
-            if (node.Api.Health.IsJoinOverdue && !IsHostStarting) return Ready;
+            if (node.Api.Health is { IsCutOff: true, IsServer: true }) return CutOff;
+            bool runsUncached = node.Api.Health is { IsCutOff: true } or { IsJoinOverdue: true, IsServer: false };
+            if (runsUncached && !IsHostStarting) return Ready;
             if (node.Api.Health.JoinObstacle is not null) return Waiting;
             return !IsHostStarting && node.Api.Health.HasFinishedJoining() ? Ready : Joining;
         }
@@ -57,7 +59,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         return status switch
         {
             Ready => null,
-            Waiting => node.Api.Health.JoinObstacle,
+            Waiting or CutOff => node.Api.Health.JoinObstacle,
             Separated => "Another node has taken this node's name, so this node has separated from the cluster.",
             Draining when migration.SlotsMigrating > 0 =>
                 $"The node is leaving the cluster, and is migrating its slots ({migration.SlotsMigrating:N0} left).",
@@ -87,14 +89,14 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         {
             (Ready, null) => HealthCheckResult.Healthy(),
             (Ready, var problem) => HealthCheckResult.Degraded(problem),
-            (Separated or Waiting, var problem) =>
+            (Separated or Waiting or CutOff, var problem) =>
                 new HealthCheckResult(context.Registration.FailureStatus, problem),
             (var status, _) => new HealthCheckResult(context.Registration.FailureStatus, $"The node is {status}."),
         });
 
     private static bool IsAboutMembers(HealthProblem problem) =>
         problem.Code is HealthProblem.ForeignNode or HealthProblem.Membership or HealthProblem.RingMismatch
-            or HealthProblem.UnreachableMembers or HealthProblem.IncompatibleMember;
+            or HealthProblem.UnreachableMembers or HealthProblem.IncompatibleMember or HealthProblem.CutOff;
 
     private static Task WriteStatusAsync(HttpContext context, string status, bool isHealthy)
     {

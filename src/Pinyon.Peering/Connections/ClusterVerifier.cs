@@ -117,7 +117,10 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
         // the address of a dead one.
         bool isRoutine = mismatch is HelloMismatch.RunId || (mismatch is HelloMismatch.NodeName && recipient.MayBeGone);
         if (!isRoutine) foreignNodes.Record($"The node at {recipient.Address} {description}.", !recipient.MayBeGone);
-        return new ForeignNodeException($"the node at that address {description}");
+        return new ForeignNodeException($"the node at that address {description}")
+        {
+            HasOtherClusterName = mismatch is HelloMismatch.ClusterName,
+        };
     }
 
     /// <summary>

@@ -5,7 +5,8 @@ internal static class RespErrors
 {
     public const string ScriptsOff = "ERR Scripts are turned off on this node by its setting --scripts";
     public const string NotJoined =
-        "LOADING This node has not joined its cluster yet. Use another node, or see this node's log.";
+        "LOADING This node has not joined its cluster yet, or is cut off from most of it. Nothing was applied. Use "
+        + "another node, or retry when enough members are reachable. This node's log has the details.";
 
     public const string Syntax = "ERR syntax error";
     public const string NotInteger = "ERR value is not an integer or out of range";

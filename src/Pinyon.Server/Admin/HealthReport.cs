@@ -4,7 +4,8 @@ namespace Pinyon.Server.Admin;
 
 /// <summary>The JSON response of <c>/healthz</c>. Properties that are null are omitted.</summary>
 /// <param name="Status">
-/// <c>waiting</c>, <c>joining</c>, <c>ready</c>, <c>draining</c> or <c>separated</c>, as in <c>/healthz/ready</c>.
+/// <c>waiting</c>, <c>joining</c>, <c>ready</c>, <c>cut_off</c>, <c>draining</c> or <c>separated</c>, as in
+/// <c>/healthz/ready</c>.
 /// </param>
 /// <param name="Name">The name of this node.</param>
 /// <param name="Members">The number of members in the cluster.</param>

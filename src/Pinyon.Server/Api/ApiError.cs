@@ -84,8 +84,11 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
 
     public static readonly ApiError Busy = Transient("busy", 503, "Too many requests are waiting. Try again.");
 
-    public static readonly ApiError NotJoined =
-        Transient("not_joined", 503, "The node has not joined its cluster yet. Use another node.");
+    public static readonly ApiError NotJoined = Transient(
+        "not_joined",
+        503,
+        "The node has not joined its cluster yet, or is cut off from most of it. Nothing was applied. Use another "
+        + "node, or retry when enough members are reachable.");
 
     public static readonly ApiError ShuttingDown =
         Transient("shutting_down", 503, "The node is shutting down. Send the request to another node.");

@@ -16,10 +16,10 @@ namespace Pinyon.Server.Membership;
 /// <para>
 /// A file that is rewritten in place is briefly incomplete, and a partial member list is still valid, so the missing
 /// members would lose their slots. New contents therefore take effect only after they have been unchanged for two
-/// seconds.
+/// seconds. For the same reason, a starting node founds no cluster from a file that is younger than that.
 /// </para>
 /// </remarks>
-internal sealed partial class FileMembership : IMembershipProvider, IDisposable
+internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -37,7 +37,11 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     private readonly Lock _pollLock = new();
     private Parsed<byte[]>? _lastContent;
     private long _unchangedSince;
+
+    /// <summary>How long the file had been unchanged when this provider was created, until it changes.</summary>
+    private TimeSpan _ageAtStart;
     private volatile string _lastErrors = "";
+    private volatile bool _hasSettled;
 
     /// <summary>Creates the provider and starts polling the file.</summary>
     /// <param name="path">The path of the member file.</param>
@@ -52,6 +56,10 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
         _time = time;
         _logger = logger;
         _membership = new MutableMembership(members);
+        _lastContent = SmallFile.Read(path);
+        _unchangedSince = time.GetTimestamp();
+        _ageAtStart = TimeSpan.FromTicks(Math.Max((time.GetUtcNow() - File.GetLastWriteTimeUtc(path)).Ticks, 0));
+        Poll();
         _timer = time.CreateTimer(static file => ((FileMembership)file!).Poll(), this, Interval, Interval);
     }
 
@@ -62,6 +70,13 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     public string? Problem => _lastErrors is { Length: > 0 } errors
         ? $"The member list is unchanged, because --members-file {errors}."
         : null;
+
+    string? IDiscovery.Problem => null;
+
+    string? IDiscovery.FoundingObstacle => _hasSettled
+        ? null
+        : "The file of --members-file has just changed, and may be incomplete. This node waits until it has been "
+            + "unchanged for two seconds.";
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
@@ -79,6 +94,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
             if (!HasSettled(content)) return;
             Parsed<ImmutableArray<Member>> members = MemberFile.Parse(content, _path);
             if (ReportErrors(members.Errors)) Publish(members.Value);
+            _hasSettled |= members.Errors.IsEmpty;
         }
         catch (Exception exception)
         {
@@ -100,10 +116,11 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     {
         if (_lastContent is { } last && IsSame(content, last))
         {
-            return _time.GetElapsedTime(_unchangedSince) >= SettleTime;
+            return _ageAtStart + _time.GetElapsedTime(_unchangedSince) >= SettleTime;
         }
 
         _lastContent = content;
+        _ageAtStart = TimeSpan.Zero;
         _unchangedSince = _time.GetTimestamp();
         return false;
     }

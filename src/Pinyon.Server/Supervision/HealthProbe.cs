@@ -33,7 +33,8 @@ internal static class HealthProbe
             using HttpResponseMessage response = await client.GetAsync(healthUrl);
             string report = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync();
             await output.WriteLineAsync(report.Trim());
-            return !report.Contains($"\"status\":\"{MemberReport.Waiting}\"", StringComparison.Ordinal);
+            string[] refusing = [MemberReport.Waiting, MemberReport.CutOff];
+            return !refusing.Any(status => report.Contains($"\"status\":\"{status}\"", StringComparison.Ordinal));
         }
         catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException)
         {

@@ -8,7 +8,6 @@ using Pinyon.FrontEnds;
 using Pinyon.Groups;
 using Pinyon.KeyEvents;
 using Pinyon.Loading;
-using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Migration;
 using Pinyon.NearCaching;
@@ -52,7 +51,6 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     private readonly KeyEventHub _keyEvents;
     private readonly KeyHistory _keyHistory;
     private readonly JoinCondition _joinCondition;
-    private readonly IMemberProbe? _probe;
     private readonly ClusterConnector? _connector;
     private int _tickCount;
     private volatile bool _isMaintenanceFailing;
@@ -115,15 +113,20 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                     Application = options.Application,
                     Logger = logger,
                 },
+                Discovery = IDiscovery.Of(options.Membership),
                 HasLocalCache = options.HasLocalCache,
             };
             Replication = new ReplicationContext(options, localState, Context);
             var log = new ClusterEventLogger(localState, Context);
             Views = _components.Add(new ViewPublisher(options, Context, localState, log));
             var membershipMonitor = new MembershipMonitor(Views, options.MinMembers, Context);
-            _joinCondition = new(Views, options.MinMembers, options.Transport as IAddressProbe, Context);
+            _joinCondition = new(Views, options.MinMembers, options.Transport as IAddressProbe, Context)
+            {
+                OwnAddress = options is { Membership: not IJoinableMembershipProvider, Transport: IMemberProbe probe }
+                    ? new OwnAddressCheck(probe, Views, Context)
+                    : null,
+            };
             _renewals = _components.Add(new ReadLeaseRenewer(Views, Context));
-            _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
             MemoryBudget requestMemory = Budgets.Parent ?? new MemoryBudget(options.MemoryPlan.RequestBytes);
             Atomic = new AtomicExecutorFactory(options.MemoryPlan, requestMemory, Views, Context);
@@ -163,11 +166,8 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             if (!isClient && !options.WaitForJoin) _slots.StartAsFounder();
             LocalGroups.SetStoredSlots(Views.Current.States.Stored);
             LocalGroups.OnReplicaCountsChanged = _slots.OnGroupsChanged;
-            var replicaMonitor = new ReplicaMonitor(
-                Views,
-                LocalGroups.SlotScanners.Select(scanner => scanner.Counts),
-                pingsReplicas: Views.Membership is not GossipMembership,
-                Context);
+            var replicaMonitor =
+                new ReplicaMonitor(Views, LocalGroups.SlotScanners.Select(scanner => scanner.Counts), Context);
             var channels = new PubSubService(Views, options.RequestTimeout, options.MemoryPlan, Context);
             _keyEvents =
                 new KeyEventHub(databases.FindNumber, channels, LocalGroups, options.MemoryPlan, Views, Context);
@@ -200,6 +200,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 Health = new NodeHealth(StatisticsSource, membershipMonitor, LocalGroups, _slots, Views, Context)
                 {
                     Resync = new InitialResync(_slots, Replication.Scans, options.MigrationTimeout, Context.Time),
+                    IsServer = options.IsServer,
                     UpdateFailoverTimeout = options.UpdateFailoverTimeout,
                     IncompatibleCluster = _joinCondition.Incompatibility,
                 },
@@ -338,7 +339,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             return;
         }
 
-        if (Views.Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
+        if (_joinCondition.OwnAddress is { } ownAddress) await ownAddress.ThrowIfNameIsTakenAsync(cancellationToken);
         await Views.RefreshAsync();
         bool mayJoin = _slots.HasStarted || await _joinCondition.CheckAsync(cancellationToken);
         if (mayJoin) await JoinNowAsync(cancellationToken);
@@ -355,7 +356,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     {
         await _slots.JoinAsync(cancellationToken);
         LocalGroups.CompleteJoin();
-        Views.LocalState.StartGate.Open();
+        Views.LocalState.StartGate.BecomeConnected();
     }
 
     /// <summary>
@@ -396,7 +397,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
             // Disposal aborts loads, whose callers may lack the time for a second load at the new owner. A node that
             // still serves slots does not wait, because new loads would keep starting.
-            bool hasHandedOver = Views.Current.ServedSlots.IsEmpty;
+            bool hasHandedOver = Views.Current.States.Served.IsEmpty;
             if (hasHandedOver) await WaitWhileAsync(static group => group.Loader is { HasCallers: true });
         }
     }
@@ -428,15 +429,6 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 $"{nameof(PinyonNodeOptions.MemoryBytes)} is {Quantity.FormatSize(bytes)}, but only "
                 + $"{Quantity.FormatSize(available)} are available.");
         }
-    }
-
-    // Throws if another process with this node's name is already running. A static member list cannot detect that, so
-    // this method asks the process at this node's listed address for its run ID, and compares it with its own.
-    private async Task ThrowIfNameIsTakenAsync(CancellationToken cancellationToken)
-    {
-        if (_probe is null || Views.Current.Links.IsEmpty) return;
-        Member? listed = await _probe.ProbeAsync(Self.Address, cancellationToken);
-        if (listed?.Name == Self.Name && listed.RunId != Context.RunId) throw new NameConflictException(listed);
     }
 
     // Runs before each request of a client that is not connected.

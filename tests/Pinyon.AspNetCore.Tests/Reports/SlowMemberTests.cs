@@ -91,14 +91,15 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void Latency_pings_neither_mark_links_down_nor_count_as_peer_calls() => Run(3, async cluster =>
+    public void Latency_pings_neither_mark_links_down_nor_count_as_peer_calls() => Run(2, async cluster =>
     {
         await cluster.AdvanceAsync(DetectionTime);
         NodeStatistics before = cluster.Nodes[0].Node.Statistics;
 
         cluster.Delay(cluster.Nodes[1], Distance);
-        cluster.Freeze(cluster.Nodes[2]);
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
+        cluster.Freeze(cluster.Nodes[1]);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
 
         cluster.Nodes[0].Node.Statistics.ShouldBe(before with { LinksSlow = 1 });
         GetProblems(cluster.Nodes[0]).ShouldHaveSingleItem().Message.ShouldContain("to node2 take");

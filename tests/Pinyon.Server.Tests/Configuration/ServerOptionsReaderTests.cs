@@ -105,8 +105,8 @@ public sealed class ServerOptionsReaderTests
         scene.OptionsOf("--join", "localhost:1, [::1]:2").Node.Seeds
             .ShouldBe([new HostPort("localhost", 1), new HostPort("::1", 2)]);
         scene.OptionsOf().Node.Seeds.ShouldBeEmpty();
-        scene.OptionsOf().Node.UsesDiscovery.ShouldBeTrue();
-        scene.OptionsOf("--name", "n1", "--static", "n1=a:1").Node.UsesDiscovery.ShouldBeFalse();
+        ClusterPlan.Of(scene.OptionsOf().Node).Kind.ShouldBe(ClusterKind.Gossip);
+        ClusterPlan.Of(scene.OptionsOf("--name", "n1", "--static", "n1=a:1").Node).Kind.ShouldBe(ClusterKind.Static);
     }
 
     [Fact]

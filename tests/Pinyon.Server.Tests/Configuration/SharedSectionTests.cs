@@ -66,7 +66,8 @@ public sealed class SharedSectionTests
             .WithVariable("PINYON__SEEDS__1", "localhost:2");
 
         scene.OptionsOf().Node.Seeds.Select(seed => seed.Port).ShouldBe([1, 2], ignoreOrder: true);
-        new TestMachine().WithVariable("PINYON__ETCD__ENDPOINTS", "a:1").OptionsOf().Node.UsesEtcd.ShouldBeTrue();
+        ClusterPlan.Of(new TestMachine().WithVariable("PINYON__ETCD__ENDPOINTS", "a:1").OptionsOf().Node).Kind
+            .ShouldBe(ClusterKind.Etcd);
     }
 
     [Theory]

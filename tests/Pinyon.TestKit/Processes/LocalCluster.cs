@@ -126,7 +126,7 @@ internal sealed class LocalCluster : IAsyncDisposable
         throw new InvalidOperationException($"No node has '{key}'.");
     }
 
-    private static async Task UntilAsync(ServerNode node, string what, Func<Task<bool>> holds)
+    public static async Task UntilAsync(ServerNode node, string what, Func<Task<bool>> holds)
     {
         long start = TimeProvider.System.GetTimestamp();
         while (!await holds())

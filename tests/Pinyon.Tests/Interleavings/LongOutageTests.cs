@@ -106,6 +106,7 @@ public sealed class LongOutageTests
         {
             await cluster.SetAsync('a', OfA[0], "old");
             await PartitionAsync(cluster, "c", "ab", listOfLarger);
+            await cluster.IsolateAsync('c', "ab");
             await FloodAsync(cluster, 'c');
 
             await HealAsync(cluster, "ab", "c", "abc");

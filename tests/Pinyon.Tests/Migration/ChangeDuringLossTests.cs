@@ -116,7 +116,7 @@ public sealed class ChangeDuringLossTests
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "old");
-            await cluster.CutOffAsync('b', "ac");
+            await cluster.IsolateAsync('b', "ac");
             await cluster.SetAsync('b', key, "instead");
             await cluster['a'].LeaveAsync();
 
@@ -135,7 +135,7 @@ public sealed class ChangeDuringLossTests
         {
             // The hint stays queued, although `c` again reaches both members that precede it in the preference list.
             CacheKey key = ChangingCluster.KeyInOrder("abc");
-            await cluster.CutOffAsync('c', "ab");
+            await cluster.IsolateAsync('c', "ab");
             await cluster.SetAsync('c', key, "instead");
             var release = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (to, request) =>
@@ -311,7 +311,7 @@ public sealed class ChangeDuringLossTests
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
             await cluster.SetAsync('a', key, "old");
-            await cluster.CutOffAsync('b', "ac");
+            await cluster.IsolateAsync('b', "ac");
             await cluster['a'].LeaveAsync();
             await cluster.StopAsync('a');
             await cluster.SetAsync('b', key, "new");

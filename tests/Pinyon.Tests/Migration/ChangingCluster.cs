@@ -253,6 +253,14 @@ internal sealed class ChangingCluster : IAsyncDisposable
             new[] { this[node].PingAsync($"{other}"), this[other].PingAsync($"{node}") }));
     }
 
+    /// <summary>Cuts a node off from others, and waits until it has given up on them and serves again.</summary>
+    public async Task IsolateAsync(char node, string others)
+    {
+        await CutOffAsync(node, others);
+        await PassAsync(100);
+        await this[node].Views.LocalState.StartGate.Opened;
+    }
+
     public Task PassAsync(double milliseconds) => Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Time);
 
     public Task SetAsync(char name, CacheKey key, string value) =>

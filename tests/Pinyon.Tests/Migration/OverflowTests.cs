@@ -79,7 +79,7 @@ public sealed class OverflowTests
         ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
             CacheKey key = $"{{{ChangingCluster.KeyInOrder("bca")}}} and all that begin so share a slot";
-            await cluster.CutOffAsync('a', "bc");
+            await cluster.IsolateAsync('a', "bc");
             await OverflowHintQueueAsync(cluster, key);
             await cluster.SetAsync('a', key, "instead");
             cluster.SetLinks("a", "c", InProcessLinkState.Up);

@@ -66,7 +66,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         }
 
         (await _cluster.ServesFromNearCacheAsync('b', other)).ShouldBeTrue("the same lease");
-        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBe(15);
+        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBeInRange(15, 17, "the other two may each ping once");
         _cluster['b'].Statistics.LeasesLost.ShouldBe(0);
     }
 

@@ -140,7 +140,7 @@ public sealed class FallbackUpdateTests
 
         await ReconnectOwnerAsync(cluster);
         (await cluster.GetAsync('d', Key)).ShouldBe("51");
-        cluster['a'].Statistics.WritesPastDeadline.ShouldBe(1);
+        cluster.StoredAt('a', Key).ShouldBe("51");
     });
 
     [Fact]

@@ -9,7 +9,7 @@ namespace Pinyon.Tests.Replication;
 /// </summary>
 public sealed class FrozenFallbackTests
 {
-    private const string Members = "abcde";
+    private const string Members = "abcdef";
 
     /// <summary>The time to detect one frozen member, to ping the others, and a margin.</summary>
     private static readonly TimeSpan MaxDuration = TimeSpan.FromSeconds(2.6);

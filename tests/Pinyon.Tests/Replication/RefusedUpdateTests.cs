@@ -15,15 +15,15 @@ public sealed class RefusedUpdateTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Only_the_owner_updates_its_keys_while_it_is_cut_off(int replicas) => Run(replicas, async cluster =>
+    public void Nobody_updates_the_keys_of_an_owner_that_is_briefly_cut_off(int replicas) => Run(replicas, async cluster =>
     {
         await cluster.CutOffAsync('a', "bc");
 
-        (await IncrementAsync(cluster, "abc")).ShouldBe("42 UpdateRefused UpdateRefused");
+        (await IncrementAsync(cluster, "abc")).ShouldBe("NotJoined UpdateRefused UpdateRefused");
         await cluster.PassAsync(6_000);
         await HealAsync(cluster);
 
-        (await IncrementAsync(cluster, "bac")).ShouldBe("43 44 45");
+        (await IncrementAsync(cluster, "bac")).ShouldBe("42 43 44");
     });
 
     [Fact]
@@ -31,7 +31,7 @@ public sealed class RefusedUpdateTests
     {
         await cluster.CutOffAsync('b', "ac");
 
-        (await IncrementAsync(cluster, "abc")).ShouldBe("42 UpdateRefused 43");
+        (await IncrementAsync(cluster, "abc")).ShouldBe("42 NotJoined 43");
     });
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class RefusedUpdateTests
             cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(40);
             await cluster.PassAsync(2_000);
 
-            (await IncrementAsync(cluster, "ac")).ShouldBe("UpdateRefused UpdateRefused");
+            (await IncrementAsync(cluster, "ac")).ShouldBe("NotJoined UpdateRefused");
             DescribeHealth(cluster, 'b').ShouldStartWith("This node holds back updates");
 
             await HealAsync(cluster);
@@ -132,8 +132,8 @@ public sealed class RefusedUpdateTests
     {
         await cluster.CutOffAsync('a', "bc");
         await cluster.PassAsync(60_000);
-        (await IncrementAsync(cluster, "abc")).ShouldBe("UpdateRefused 42 43");
-        DescribeHealth(cluster, 'a').ShouldStartWith("This node refuses all updates, because it is below MinMembers.");
+        (await IncrementAsync(cluster, "abc")).ShouldBe("NotJoined 42 43");
+        cluster['a'].Api.Health.JoinObstacle.ShouldNotBeNull().ShouldContain("because it is below MinMembers");
 
         // The node regains its minimum, but cannot reach its heir yet.
         cluster.SetLinks("a", "c", InProcessLinkState.Up);
@@ -167,6 +167,7 @@ public sealed class RefusedUpdateTests
             cluster.Set("ab");
             await cluster.PassAsync(60_000);
             (await IncrementAsync(cluster, "ab")).ShouldBe("UpdateRefused UpdateRefused");
+            DescribeHealth(cluster, 'a').ShouldStartWith("This node refuses all updates, because it is below MinMembers");
 
             cluster.Start("d", "abd");
             await cluster.ChangeAsync("abd");

@@ -75,9 +75,10 @@ public sealed class ReplicaMonitorTests
         });
 
     [Theory]
-    [InlineData("abcdefghijkl", 1, 6)]
-    [InlineData("ab", 1, 6)]
-    [InlineData("abc", 0, 0)]
+    [InlineData("abcdefghijkl", 1, 12)]
+    [InlineData("ab", 1, 12)]
+    [InlineData("abc", 0, 12)]
+    [InlineData("ab", 0, 0)]
     public void An_idle_node_sends_few_pings(string members, int replicas, int pingsPerMinute) =>
         ChangingCluster.Run(members, ChangingCluster.Group(replicas), async cluster =>
         {

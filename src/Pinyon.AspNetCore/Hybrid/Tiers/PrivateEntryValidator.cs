@@ -1,4 +1,5 @@
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
@@ -10,19 +11,19 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// </summary>
 /// <param name="key">The entry's key.</param>
 /// <param name="tags">The entry's tags, encoded as a <see cref="TagList"/>.</param>
-/// <param name="watermarks">
-/// The versions up to which the cache group and each of its tags have been invalidated.
-/// </param>
-internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tags, InvalidationWatermarks watermarks)
+/// <param name="l2">Knows the versions up to which the cache group and each of its tags have been invalidated.</param>
+internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tags, L2Cache l2)
 {
     private long _checkedRaiseCount = -1;
 
     /// <summary>
     /// Returns true if no clear, and no removal by tag or prefix, has invalidated <paramref name="entry"/> since it
-    /// was stored.
+    /// was stored. A member that is cut off cannot know that.
     /// </summary>
     public bool IsValid(L1Entry entry)
     {
+        if (l2.IsCutOff) return false;
+        InvalidationWatermarks watermarks = l2.Watermarks;
         long raiseCount = watermarks.RaiseCount;
         if (raiseCount == Volatile.Read(ref _checkedRaiseCount)) return true;
         if (watermarks.IsCleared(entry.Version, key.Span, tags)) return false;

@@ -112,7 +112,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     public void StorePrivate(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
         entry.ExpiresAt = Math.Min(entry.ExpiresAt, entry.RetainedUntil - (entry.ReloadInfo?.FailSafePeriod ?? 0));
-        entry.Private = new PrivateEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks);
+        entry.Private = new PrivateEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2);
         StoreInL1(call, entry, version, changeToken: null);
     }
 

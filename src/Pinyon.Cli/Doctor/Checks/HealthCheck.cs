@@ -18,7 +18,8 @@ internal static class HealthCheck
                 node.Status switch
                 {
                     "separated" => "Stop this node, and give each node a unique --name.",
-                    "waiting" => "Start the missing members, or correct this node's peer secret or --min-members.",
+                    "waiting" => "Start the missing members, or correct the setting that this node names.",
+                    "cut_off" => HealthProblem.GetFix(HealthProblem.CutOff),
                     _ => "Wait; 'pinyon members' shows the progress. The --migration-rate of the sending members "
                         + "limits the speed.",
                 });

@@ -75,9 +75,10 @@ internal sealed class AddressProbe(PeerConnectionOptions options) : IAddressProb
         {
             return new(endpoint, AddressState.RefusesCredentials) { RefusalReason = Describe(exception) };
         }
-        catch (ForeignNodeException exception) when (exception.IsIncompatible)
+        catch (ForeignNodeException exception) when (exception.IsIncompatible || exception.HasOtherClusterName)
         {
-            return new(endpoint, AddressState.Incompatible) { RefusalReason = exception.Message };
+            AddressState state = exception.IsIncompatible ? AddressState.Incompatible : AddressState.OtherCluster;
+            return new(endpoint, state) { RefusalReason = exception.Message };
         }
         catch (Exception exception) when (exception is SocketException or IOException or OperationCanceledException)
         {

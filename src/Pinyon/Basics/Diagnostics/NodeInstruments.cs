@@ -98,6 +98,9 @@ internal sealed class NodeInstruments : IDisposable
         AddUpDownCounter("pinyon.replication.slots.under_replicated", "{slot}",
             "Slots that this node serves, and that have too few complete, reachable replicas.",
             node => node.UnderReplicatedSlots);
+        AddUpDownCounter("pinyon.nodes.cut_off", "{node}",
+            "One while this node is cut off from most of its cluster and serves nothing, and otherwise zero.",
+            node => node.IsCutOff ? 1 : 0);
         AddUpDownCounter("pinyon.links.slow", "{link}",
             "Links to members on which most recent pings took more than 50 ms, up to six.", node => node.LinksSlow);
         _meter.CreateObservableUpDownCounter(LinksName, ReadLinks, "{link}",

@@ -28,6 +28,12 @@ internal static partial class NodeLog
         "This node is not ready and refuses writes, because it has not joined its cluster. {Obstacle}")]
     public static partial void NotJoined(ILogger logger, string obstacle);
 
+    [LoggerMessage(48, LogLevel.Warning, "This node has stopped serving, because its entries may be stale. {Reason}")]
+    public static partial void CutOff(ILogger logger, string reason);
+
+    [LoggerMessage(49, LogLevel.Information, "This node is no longer cut off, and serves again.")]
+    public static partial void CutOffEnded(ILogger logger);
+
     [LoggerMessage(95, LogLevel.Warning,
         "The application writes to the cache while it starts, so it waits up to {Timeout} for this node to join its "
         + "cluster. {Obstacle}")]

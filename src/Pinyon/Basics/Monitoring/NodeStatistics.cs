@@ -88,6 +88,9 @@ public readonly record struct NodeStatistics
     /// <summary>The number of members that this node has not contacted yet.</summary>
     public long LinksUnused { get; init; }
 
+    /// <summary>Whether this node is cut off from most of its cluster, and therefore serves nothing.</summary>
+    internal bool IsCutOff { get; init; }
+
     /// <summary>The number of times that the membership provider failed.</summary>
     public long MembershipErrors { get; init; }
 

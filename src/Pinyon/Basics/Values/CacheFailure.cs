@@ -83,8 +83,8 @@ public enum CacheFailure
 
     /// <summary>
     /// This node has not joined its cluster yet: it has never reached its minimum of members, or the members refuse its
-    /// credentials. Or this node is a client that reaches no server. The operation had no effect, and can be repeated
-    /// later or on another node.
+    /// credentials. Or this node is cut off from most of its cluster, or is a client that reaches no server. The
+    /// operation had no effect, and can be repeated later or on another node.
     /// </summary>
     NotJoined,
 

@@ -144,9 +144,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         foreach (MemberLink link in second.Skipped) node.Tasks.Observe(link.TrySendAsync(late, views.OldViewTimeout));
 
         ThrowIfAnyFailed([.. second.Failures.DistinctBy(each => each.Link).Where(IsRelevant)]);
-        if (!first.HasReachedOwner || !second.HasReachedOwner)
+        if (!second.Skipped.IsEmpty) await views.Current.Coordinator!.PublishAsync(); // This may reveal a cut.
+        if (!first.HasReachedOwner || !second.HasReachedOwner || views.Current.States.IsCutOff)
         {
-            throw new CacheException(CacheFailure.OwnerUnreachable, "No member that stores entries is reachable.");
+            throw new CacheException(CacheFailure.OwnerUnreachable, "Too few members are reachable for a removal.");
         }
     }
 

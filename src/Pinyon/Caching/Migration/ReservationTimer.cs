@@ -15,14 +15,16 @@ internal sealed class ReservationTimer(TimeSpan timeout, SlotCoordinator coordin
     private long _belowMinimumAt = long.MinValue;
 
     /// <summary>Reports the awaited members whose process has ended, and those whose time is up.</summary>
-    public void Tick(SlotStateMachine machine, IReadOnlyDictionary<string, PeerSession> sessions, long now)
+    /// <remarks>A node that is cut off keeps awaiting its members, so that it notices their return or exit.</remarks>
+    public void Tick(
+        SlotStateMachine machine, IReadOnlyDictionary<string, PeerSession> sessions, bool isCutOff, long now)
     {
         if (machine.Updates is not { } updates) return;
         if (updates.IsBelowMinimum) _belowMinimumAt = now;
         foreach (PeerState peer in machine.Peers.Where(peer => peer.IsAwaited).ToArray())
         {
             if (!sessions.TryGetValue(peer.Name, out PeerSession? session)) continue;
-            Check(peer, session, updates.MayExpire(peer, machine.Peers), now);
+            Check(peer, session, !isCutOff && updates.MayExpire(peer, machine.Peers), now);
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Placement;
@@ -56,6 +57,9 @@ internal sealed class SlotCoordinator(
     private readonly SemaphoreSlim _publishLock = new(1);
     private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
     private readonly StatusScheduler _statuses = new(views);
+    private readonly SeparationDetector _separation =
+        new(options.MinMembers, node.DescribeOption(nameof(options.MinMembers)));
+
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
     private volatile bool _hasChanged;
@@ -209,9 +213,13 @@ internal sealed class SlotCoordinator(
         views.Pauses.GracePeriod = views.Current.Slots.IsLargeCluster ? grace : TimeSpan.Zero;
         HandlePause();
         if (_machine is not { } machine) return;
-        if (views.Current.States.Awaited != MemberSet.Empty)
+        if (views.Current.States is var states && (states.Awaited != MemberSet.Empty || states.IsCutOff))
         {
-            lock (_lock) Reservations.Tick(machine, _sessions, now);
+            lock (_lock)
+            {
+                Reservations.Tick(machine, _sessions, _separation.IsCutOff, now);
+                if (_separation.IsDue(now)) Apply(static _ => { });
+            }
         }
 
         AnnounceFullness();
@@ -295,7 +303,9 @@ internal sealed class SlotCoordinator(
             }
 
             // A flush must not start until the running writes to its slots have ended. Publishing waits for them.
+            if (decisions.CutOffReason is not null) SetCutOff(decisions.CutOffReason);
             await views.PublishStatesAsync(decisions.States);
+            if (decisions.CutOffReason is null) SetCutOff(reason: null);
             CarryOut(decisions, isFounding: false);
             published = Interlocked.Exchange(ref _published, new TaskCompletionSource());
         }
@@ -377,6 +387,7 @@ internal sealed class SlotCoordinator(
         }
 
         bool hasEnded = hasExited || isRestarting || hasLeft;
+        if (hasEnded) _separation.OnEnded(name);
         bool isNews = peer.Presence is not Presence.Absent || (hasEnded && peer.IsAwaited);
         if (isNews) machine.OnPeerDown(name, isAbsent: hasExited, hasEnded);
         if (hasExited && !peer.Synced.IsEmpty) machine.OnResyncNeeded(name);
@@ -436,6 +447,16 @@ internal sealed class SlotCoordinator(
             _hasChanged = true;
             return true;
         }
+    }
+
+    private void SetCutOff(string? reason)
+    {
+        StartGate gate = views.LocalState.StartGate;
+        bool wasCutOff = gate.IsCutOff;
+        gate.SetCutOff(reason);
+        if (gate.IsCutOff == wasCutOff) return;
+        if (reason is null) NodeLog.CutOffEnded(node.Logger);
+        else NodeLog.CutOff(node.Logger, reason);
     }
 
     private bool PrecedesOutage(SlotStatusMessage message, ulong sentAt)
@@ -623,6 +644,7 @@ internal sealed class SlotCoordinator(
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)
     {
         machine.ApplyRecordedEvents();
+        _separation.Update(machine, node.Time.Now);
         _hasChanged = false;
         _hasDeferredStatuses = false;
         _areRequestsWaiting = false;
@@ -648,10 +670,11 @@ internal sealed class SlotCoordinator(
         Member[] owners = [.. machine.GetIntroductions(hasSameMembers: false).Select(GetMember)];
         Member[] unlistedOwners = [.. machine.GetIntroductions(hasSameMembers: true).Select(GetMember)];
         return new Decisions(
-            machine.GetStates(GetMember),
+            machine.GetStates(GetMember) with { IsCutOff = _separation.IsCutOff },
             [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateStatus(peer)))],
             forgotten,
-            _resumedAt);
+            _resumedAt,
+            _separation.Reason);
 
         Member GetMember(PeerState peer) => _sessions[peer.Name].Member;
 
@@ -718,5 +741,6 @@ internal sealed class SlotCoordinator(
         SlotStates States,
         (PeerSession Session, PeerState State, OutgoingStatus Status)[] Peers,
         PeerSession[] Forgotten,
-        long ResumedAt);
+        long ResumedAt,
+        string? CutOffReason);
 }

@@ -1,30 +1,20 @@
 using Pinyon.Diagnostics;
 using Pinyon.Placement;
 using Pinyon.Views;
-using Pinyon.Views.Slots;
 
 namespace Pinyon.Replication;
 
-/// <summary>
-/// Reports the slots of this node that have too few replicas. Also pings the replicas, because an idle node would
-/// otherwise never notice that one has failed, and would not replace it.
-/// </summary>
+/// <summary>Reports the slots of this node that have too few replicas.</summary>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="replicaCounts">The replica counts of all groups. Each enumeration reflects the current groups.</param>
-/// <param name="pingsReplicas">False if the membership provider pings the members itself, as gossip does.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class ReplicaMonitor(
-    ViewPublisher views, IEnumerable<ReplicaCounts> replicaCounts, bool pingsReplicas, NodeContext node)
+internal sealed class ReplicaMonitor(ViewPublisher views, IEnumerable<ReplicaCounts> replicaCounts, NodeContext node)
 {
-    /// <summary>The number of checks per ping. One ping per second tripled the CPU time of an idle node.</summary>
-    private const int ChecksPerPing = 10;
-
     /// <summary>The number of checks for which missing replicas are not logged, so that they can be replaced.</summary>
     private const int ChecksBeforeFirstWarning = 30;
 
     private const int ChecksPerWarning = 60;
 
-    private long _checks;
     private long _failedChecks;
 
     /// <inheritdoc cref="NodeStatistics.UnderReplicatedSlots"/>
@@ -57,14 +47,10 @@ internal sealed class ReplicaMonitor(
         return lacking[0];
     }
 
-    /// <summary>
-    /// Pings the next replica if a ping is due, and logs a lasting problem once per minute. Call it once per second,
-    /// and not concurrently.
-    /// </summary>
+    /// <summary>Logs a lasting problem once per minute. Call it once per second, and not concurrently.</summary>
     public void Check()
     {
         if (views.LocalState.IsLeaving) return;
-        if (pingsReplicas && ++_checks % ChecksPerPing == 0) PingNextReplica(views.Current);
         if (Problem is not { } problem)
         {
             _failedChecks = 0;
@@ -73,15 +59,6 @@ internal sealed class ReplicaMonitor(
         {
             NodeLog.ReplicasMissing(node.Logger, problem);
         }
-    }
-
-    // The replicas take turns, so that the cost for an idle node does not grow with the size of the cluster.
-    private void PingNextReplica(ClusterView view)
-    {
-        PeerSlots[] replicas = view.States.Recipients;
-        if (replicas.Length == 0 || GetReplicaCount(view) == 0) return;
-        long turn = _checks / ChecksPerPing % replicas.Length;
-        if (view.FindLink(replicas[turn].Member.Name) is { State: not LinkState.Down } link) link.StartProbe();
     }
 
     // Returns the replica count of the group that has the most replicas, as far as the member list allows it. While the

@@ -45,8 +45,6 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// <summary>The longest time for which one attempt of a write stays valid after its upload.</summary>
     public static readonly TimeSpan WriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
 
-    private int _recoveryWaiters;
-
     private StartGate StartGate => views.LocalState.StartGate;
 
     /// <summary>
@@ -75,8 +73,9 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// </summary>
     /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
     public async ValueTask<List<TargetBatch>> PlanRetriesAsync(
-        RoutedRequest call, bool isFirstRetry, bool waitsForCluster, CancellationToken cancellationToken)
+        RoutedRequest call, bool isFirstRetry, CallKind kind, CancellationToken cancellationToken)
     {
+        if (StartGate.IsCutOff) return [];
         HashSet<MemberLink> possiblyRecovered = [];
         HashSet<MemberLink> broken = [];
         HashSet<MemberLink> unresponsive = [];
@@ -89,10 +88,11 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             (outcome.WasUnresponsive ? unresponsive : broken).Add(link);
         }
 
-        // A client that is cut off from a healthy owner fails at once if its caller can go to the origin.
-        bool isCutOff = possiblyRecovered.Count > 0 && possiblyRecovered.All(link => link.IsCutOff);
-        if (isCutOff && !waitsForCluster) return [];
-        if (isCutOff && !await WaitForRecoveryAsync(possiblyRecovered, call.Deadline, cancellationToken)) return [];
+        bool hasLostOwner = possiblyRecovered.Count > 0 && possiblyRecovered.All(link => link.IsCutOff);
+        if (hasLostOwner && !await WaitForRecoveryAsync(possiblyRecovered, kind, call.Deadline, cancellationToken))
+        {
+            return [];
+        }
 
         await FallbackProber.ProbeAsync(call, views.Current, node, cancellationToken);
         var probes = Task.WhenAll([
@@ -119,7 +119,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
                 .CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, cancellationToken);
         }
 
-        if (waitsForCluster) await StartGate.WaitUntilOpenAsync(call.Deadline.Remaining, cancellationToken);
+        await StartGate.WaitUntilOpenAsync(kind, call.Deadline.Remaining, cancellationToken);
         call.View = views.Current;
         List<TargetBatch> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
         IEnumerable<TargetBatch> refused = next.Where(batch => call.Outcomes[batch.Indexes[0]].IsRefused);
@@ -128,14 +128,16 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         return call.Deadline.Remaining > TimeSpan.Zero ? next : [];
     }
 
-    // Waits for the links to single servers within the same limits as StartGate waits for all of them.
+    // A client that has lost only some healthy servers treats their keys as if it had lost all servers.
     private async Task<bool> WaitForRecoveryAsync(
-        HashSet<MemberLink> links, Deadline deadline, CancellationToken cancellationToken)
+        HashSet<MemberLink> links, CallKind kind, Deadline deadline, CancellationToken cancellationToken)
     {
-        try
+        bool isBrief = links.Any(link => link.Downtime < StartGate.BriefOutageDuration);
+        NodePhase phase = isBrief ? NodePhase.Reconnecting : NodePhase.Disconnected;
+        return AdmissionPolicy.Decide(phase, kind) is Admission.Wait && await StartGate.WaitWithinLimitAsync(WaitAsync);
+
+        async ValueTask<bool> WaitAsync()
         {
-            if (Interlocked.Increment(ref _recoveryWaiters) > StartGate.MaxWaiters) return false;
-            if (links.All(link => link.Downtime >= StartGate.BriefOutageDuration)) return false;
             while (links.All(link => link is { State: LinkState.Down, IsClosed: false }))
             {
                 if (deadline.Remaining < 2 * RefusalRetryDelay) return false;
@@ -143,10 +145,6 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             }
 
             return true;
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _recoveryWaiters);
         }
     }
 

@@ -102,6 +102,11 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     /// </summary>
     public bool MayBeApplied => NeedsFailover && Error is { InnerException: not PeerException { WasNeverSent: true } };
 
+    /// <summary>Whether the item was redirected, refused by a fallback node, or never sent.</summary>
+    public bool IsUnapplied => Error is null
+        ? Result.Owner is not null || IsRefused
+        : Error.InnerException is PeerException { WasNeverSent: true };
+
     public static ItemOutcome FromError(CacheException error) => new(default, error);
 
     /// <summary>Returns the error for a procedure that has reached its deadline.</summary>

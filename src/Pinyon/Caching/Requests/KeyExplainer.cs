@@ -17,7 +17,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
 
     public async ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken)
     {
-        await views.LocalState.StartGate.WaitAsync(TimeSpan.Zero, cancellationToken);
+        await views.LocalState.StartGate.WaitAsync(CallKind.Optional, TimeSpan.Zero, cancellationToken);
         PeerResult result = await router.ExecuteAsync(PeerOperation.Explain, ItemMapper.ToItem(key), cancellationToken);
 
         // Read the view after the request, which may have found a member unreachable.

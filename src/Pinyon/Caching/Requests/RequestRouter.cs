@@ -432,25 +432,26 @@ internal sealed class RequestRouter(
         return outcome.Error is { } error ? throw error : convertResult(outcome.Result);
     }
 
-    // Waits for the node's start. If the node has not joined its cluster, answers the request and returns false.
+    // Waits for the node's start. If the node cannot use its cluster, answers the request and returns false.
     private async Task<bool> PassStartGateAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
         await StartGate.StartAsync(cancellationToken);
         call.Deadline = CreateDeadline();
-        if (WaitsForCluster(call)) await StartGate.WaitUntilOpenAsync(call.Deadline.Remaining, cancellationToken);
+        await StartGate.WaitUntilOpenAsync(GetKind(call), call.Deadline.Remaining, cancellationToken);
         call.View = views.Current;
         if (!node.IsClient) call.Deadline = CreateDeadline(); // The wait for a join has its own timeout.
         return !await TryRefuseAsync(call, cancellationToken);
     }
 
-    private bool WaitsForCluster(RoutedRequest call) => call.Operation switch
+    private CallKind GetKind(RoutedRequest call) => (call.Operation, WaitingRequests) switch
     {
-        // A caller that loads a key does not depend on the cluster.
-        PeerOperation.Load when LocalGroup.HasLoader => false,
-        PeerOperation.SetWithLoadLease => false,
-        _ when call.Operation.IsLoadLeaseOperation() => false,
-        _ when call.Operation.IsWrite() => WaitingRequests is not WaitingRequests.None,
-        _ => node.IsClient && WaitingRequests is WaitingRequests.All,
+        (PeerOperation.Load, _) when LocalGroup.HasLoader => CallKind.Load,
+        (PeerOperation.SetWithLoadLease, _) => CallKind.Optional,
+        (_, WaitingRequests.All) when call.Operation.IsRead() => CallKind.Read,
+        _ when call.Operation.IsRead() => CallKind.OptionalRead,
+        (_, not WaitingRequests.None) when call.Operation.IsWrite() => CallKind.Write,
+        (_, WaitingRequests.All) when !call.Operation.IsLoadLeaseOperation() => CallKind.Listing,
+        _ => CallKind.Optional,
     };
 
     // If the node has no cluster, answers the request without one and returns true.
@@ -459,10 +460,9 @@ internal sealed class RequestRouter(
         if (StartGate.FindRefusal() is not { } refusal) return false;
 
         call.Deadline = CreateDeadline();
-        bool loads = call.Operation is PeerOperation.Load && LocalGroup.HasLoader;
-
-        // After a false miss, a client that reconnects would replace a session with an empty one.
-        bool misses = node.IsClient ? loads : call.Operation.IsRead();
+        CallKind kind = GetKind(call);
+        bool loads = kind is CallKind.Load;
+        bool misses = loads || StartGate.Decide(kind) is Admission.RunUncached;
         for (int i = 0; i < call.Items.Length; i++)
         {
             call.Outcomes[i] = misses
@@ -482,12 +482,12 @@ internal sealed class RequestRouter(
             i++)
         {
             List<TargetBatch> next =
-                await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, WaitsForCluster(call), cancellationToken);
+                await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, GetKind(call), cancellationToken);
             if (next.Count == 0) break;
             await DeliverAsync(call, next, redirects: 0, cancellationToken);
         }
 
-        // A client may have lost its last member meanwhile.
+        // A client may have lost its last server meanwhile, or a member most of its cluster.
         bool isReadRefused = !StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
         if (isReadRefused && await TryRefuseAsync(call, cancellationToken)) return;
 
@@ -504,7 +504,10 @@ internal sealed class RequestRouter(
         // error, because that attempt may have been applied. But never hide that the last attempt may have been.
         for (int i = 0; i < call.Outcomes.Length; i++)
         {
-            ItemOutcome outcome = FailureMapper.ResolveStatus(call.Outcomes[i]);
+            bool isTurnedAway = StartGate.IsCutOff && call.Outcomes[i].IsUnapplied;
+            ItemOutcome outcome = isTurnedAway && StartGate.FindRefusal() is { } refusal
+                ? ItemOutcome.FromError(refusal)
+                : FailureMapper.ResolveStatus(call.Outcomes[i]);
             bool keepsError = outcome.Error is null or { Failure: CacheFailure.OutcomeUnknown };
             call.Outcomes[i] = keepsError ? outcome : outcome with { Error = call.FirstErrors?[i] ?? outcome.Error };
         }
@@ -581,7 +584,7 @@ internal sealed class RequestRouter(
     private async ValueTask FollowRedirectsAsync(
         RoutedRequest call, List<int> indexes, int redirects, CancellationToken token)
     {
-        if (call.CreateRedirectBatches(indexes, views.Current) is not { } moved) return;
+        if (StartGate.IsCutOff || call.CreateRedirectBatches(indexes, views.Current) is not { } moved) return;
 
         // A postponed or refused update is unapplied. A last attempt that ran out of time would make that uncertain.
         bool isUnapplied = indexes.Exists(index =>

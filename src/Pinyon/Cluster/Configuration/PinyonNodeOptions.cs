@@ -40,6 +40,9 @@ public sealed class PinyonNodeOptions
     /// <summary>Makes the node a client, which ignores <see cref="Membership"/>. Null for a member.</summary>
     internal ClientNodeOptions? Client { get; set; }
 
+    /// <summary>Whether the node is the standalone server, and not part of an application.</summary>
+    internal bool IsServer { get; set; }
+
     /// <summary>Whether the node keeps copies of entries in a near cache or L1, and takes read leases.</summary>
     internal bool HasLocalCache { get; set; } = true;
 

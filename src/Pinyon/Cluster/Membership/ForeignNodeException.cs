@@ -9,4 +9,6 @@ internal sealed class ForeignNodeException(string reason) : IOException(reason)
 {
     /// <summary>Whether the node belongs to this cluster, but shares no protocol version with this node.</summary>
     public bool IsIncompatible { get; init; }
+
+    public bool HasOtherClusterName { get; init; }
 }

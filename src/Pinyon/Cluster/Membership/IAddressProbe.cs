@@ -32,8 +32,11 @@ internal enum AddressState
     /// <summary>A node with this node's cluster name has accepted the credentials.</summary>
     Answers,
 
-    /// <summary>The connection was refused, another cluster has the address, or the name does not resolve.</summary>
+    /// <summary>The connection was refused, the node there lists other members, or the name is unknown.</summary>
     Vacant,
+
+    /// <summary>A node with another cluster name has answered.</summary>
+    OtherCluster,
 
     /// <summary>The probe has timed out, or the address is unroutable. A member may be running there.</summary>
     Silent,

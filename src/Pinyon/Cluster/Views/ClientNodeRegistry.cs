@@ -78,12 +78,12 @@ internal sealed class ClientNodeRegistry(ViewPublisher views, NodeContext node)
         }
     }
 
-    // Returns null while this node is joining, because it does not know the current owners yet.
+    // Returns null while this node is joining or cut off, because it does not know the current owners.
     private Topology? CreateTopology()
     {
         ulong clock = node.Clock.Next();
         ClusterView view = views.Current;
-        if (view.States.IsJoining) return null;
+        if (view.States.IsJoining || view.States.IsCutOff) return null;
         IEnumerable<(Member, SlotSet)> displaced = view.States.Peers
             .Select(peer => GetDisplaced(peer.Member, peer.Served))
             .Prepend(GetDisplaced(view.Self, view.ServedSlots))

@@ -47,6 +47,7 @@ internal sealed class ClusterView
         Self = self;
         Slots = slots;
         States = states;
+        ServedSlots = states.IsCutOff ? SlotSet.Empty : states.Served;
         Links = [.. links.OfType<MemberLink>()];
     }
 
@@ -77,8 +78,8 @@ internal sealed class ClusterView
     /// <summary>The links to all other members.</summary>
     public ImmutableArray<MemberLink> Links { get; }
 
-    /// <summary>The slots that this node currently serves.</summary>
-    public SlotSet ServedSlots => States.Served;
+    /// <summary>The slots that this node currently serves to callers. A node that is cut off serves none.</summary>
+    public SlotSet ServedSlots { get; }
 
     /// <summary>
     /// The slots that the slot table assigns to this node. Some of them may not have been imported yet.
@@ -93,7 +94,7 @@ internal sealed class ClusterView
 
     /// <summary>Returns true if this node currently serves the slot. Right after a pause, it serves none.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsServing(int slot) => States.Served.Contains(slot) && !IsOutdatedByPause();
+    public bool IsServing(int slot) => ServedSlots.Contains(slot) && !IsOutdatedByPause();
 
     /// <summary>Returns whether this process has been paused, so that its slots may have other owners.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -138,6 +139,7 @@ internal sealed class ClusterView
     /// </summary>
     public PeerResult CreateRedirect(int slot, in PeerHeader header)
     {
+        if (States.IsCutOff) return RedirectPastSelf(slot, header.FallbackRank);
         int rank = ChooseTarget(slot, out MemberLink? link);
         Member? owner = FindOtherOwner(slot);
         Member next = owner is not null && FindLink(owner.Name) is null ? owner : link?.Member ?? Self;
@@ -187,9 +189,13 @@ internal sealed class ClusterView
         return (GetSlotsAssignedTo(link) - DisplacedSlots) | (served & DisplacedSlots);
     }
 
-    /// <summary>Returns the slots whose current owner is another process than in an earlier view.</summary>
+    /// <summary>
+    /// Returns the slots whose current owner is another process than in an earlier view. A node that becomes cut off
+    /// knows no slot's owner.
+    /// </summary>
     public SlotSet GetSlotsMovedSince(ClusterView before)
     {
+        if (States.IsCutOff && !before.States.IsCutOff) return SlotSet.All;
         SlotSet own = ServedSlots ^ before.ServedSlots;
         if (Slots != before.Slots)
         {
@@ -287,12 +293,12 @@ internal sealed class ClusterView
     /// <param name="client">The sender's link if it is a client.</param>
     /// <returns>
     /// The lease, or null if the sender must not cache the results: this node cannot send it invalidations, the request
-    /// was redirected or addresses this node as a fallback node, or this node may have lost its slots during a pause.
+    /// was redirected or addresses this node as a fallback node, or this node is cut off or has been paused.
     /// </returns>
     public GrantedReadLease? FindReadLease(PeerHeader header, ClientNodeLink? client = null)
     {
         bool isRerouted = header.IsRedirected || header.FallbackRank > 0;
-        if (!header.UsesNearCache || isRerouted || IsOutdatedByPause()) return null;
+        if (!header.UsesNearCache || isRerouted || States.IsCutOff || IsOutdatedByPause()) return null;
         if (client is not null) return client.Lease;
         return FindLink(header.Sender) is { State: not LinkState.Down } link ? link.GrantedReadLease : null;
     }
@@ -309,6 +315,21 @@ internal sealed class ClusterView
     /// </summary>
     public ClusterView With(SlotStates states, ISlotCoordinator? coordinator) =>
         new(Self, Slots, _links, states) { Coordinator = coordinator, Pauses = Pauses };
+
+    // The caller may reach the members that this node has lost, so the states of this node's links do not matter.
+    private PeerResult RedirectPastSelf(int slot, int firstRank)
+    {
+        for (int rank = firstRank; rank <= MaxFallbackNodes && rank < Members.Length; rank++)
+        {
+            if (GetLinkAtRank(slot, rank) is not { } link) continue;
+            return new PeerResult(PeerStatus.Moved, Owner: link.Member)
+            {
+                Detail = rank > 0 ? new FallbackRedirect(rank) : null,
+            };
+        }
+
+        return new PeerResult(PeerStatus.TryAgain, Owner: Self);
+    }
 
     // Returns the member that serves a slot instead of its assigned owner, as far as this node knows.
     private Member? FindOtherOwner(int slot)
@@ -344,7 +365,7 @@ internal sealed class ClusterView
     // member serves the slot or has a better copy. A joining node cannot rule that out yet, so its callers retry.
     private bool ServesFallbackReads(int slot, int rank)
     {
-        if (rank == 0 || States.IsJoining) return false;
+        if (rank == 0 || States.IsJoining || States.IsCutOff) return false;
         if (States.Suspended.Contains(slot) || IsOutdatedByPause()) return false;
         if (FindOtherOwner(slot) is { } other && (FindLink(other.Name) is null || IsAlternative(other, slot, rank)))
         {

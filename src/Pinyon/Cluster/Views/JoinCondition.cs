@@ -19,6 +19,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     // for signs of a running one:
     //
     // * If a node of this cluster is incompatible with this one, founding waits until that node is gone.
+    // * If some addresses answer, and all of them with another cluster name, this node's name is probably the mistake.
     // * If an address refuses the credentials, founding needs a majority of all addresses.
     // * If an address is silent, or has a node that does not answer as a member yet, founding waits for a bounded time.
     //   A minimum of 1 permits serving alone, and so skips this wait, unless a node has refused this one before.
@@ -53,13 +54,16 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     /// <summary>Completes with the obstacle when incompatible members first keep this node from joining.</summary>
     public Task<string> Incompatibility => _incompatibility.Task;
 
-    private IMemberRegistry? Registry => views.Membership as IMemberRegistry;
+    /// <summary>Tests this node's own entry in a member list, or is null if the node has announced itself.</summary>
+    public OwnAddressCheck? OwnAddress { get; init; }
+
+    private IDiscovery Discovery => views.LocalState.Discovery;
 
     /// <summary>Returns true if this node may join. Otherwise gives the <see cref="StartGate"/> the reason.</summary>
     public async Task<bool> CheckAsync(CancellationToken cancellationToken)
     {
         if (await FindObstacleAsync(cancellationToken) is not { } obstacle) return true;
-        views.LocalState.StartGate.Refuse(obstacle);
+        views.LocalState.StartGate.BecomeBlocked(obstacle);
         return false;
     }
 
@@ -90,6 +94,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
 
         ProbedAddress[] nonMembers = [.. byState[AddressState.Answers].ExceptBy(founders, address => address.NodeName)];
         int accepting = founders.Length + nonMembers.Length;
+        if (accepting == 1 && byState[AddressState.OtherCluster].FirstOrDefault() is { } foreign) return foreign;
+
         bool hasMajority = accepting > probed.Count(address => address.State is not AddressState.Answers);
         if (!hasMajority && byState[AddressState.RefusesCredentials].FirstOrDefault() is { } refusing) return refusing;
         return mayWait ? byState[AddressState.Silent].Concat(nonMembers).FirstOrDefault() : null;
@@ -111,9 +117,16 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
 
     private async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
-        if (minMembers == 1 && probe is null) return null;
+        if (OwnAddress is not null && await OwnAddress.FindObstacleAsync(cancellationToken) is { } unreached)
+        {
+            return ReportDelay(unreached);
+        }
 
-        // 1. Ping the members, over the connections that the join needs anyway.
+        string? unsettled = Discovery.FoundingObstacle;
+        if (minMembers == 1 && probe is null) return unsettled;
+
+        // 1. Ping the members, over the connections that the join needs anyway. The list may have just settled.
+        await views.RefreshAsync();
         ClusterView view = views.Current;
         List<MemberLink> answered = await PingMembersAsync(view).WaitAsync(cancellationToken);
         int reached = view.Members.Length - view.Links.Length + answered.Count;
@@ -122,8 +135,13 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         // 2. Join an established cluster, unless this node understands none of its members.
         string? incompatibility = view.Links.Select(link => link.Incompatibility).FirstOrDefault(each => each != null);
         if (incompatibility is not null && !answered.Exists(HasJoined)) return ReportIncompatibility(incompatibility);
-        if (Registry is not null) return await CheckRegistryAsync(Registry, answered, cancellationToken) ?? shortage;
-        if (probe is null || answered.Exists(HasJoined)) return shortage;
+        if (Discovery.Registry is { } registry)
+        {
+            return await CheckRegistryAsync(registry, answered, cancellationToken) ?? shortage;
+        }
+
+        if (answered.Exists(HasJoined)) return shortage;
+        if (probe is null || unsettled is not null) return unsettled ?? shortage;
 
         // 3. Probe the other addresses at intervals, and always before founding a cluster.
         string[] founders = [view.Self.Name, .. answered.Select(link => link.Member.Name)];
@@ -142,6 +160,9 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
             null => shortage,
             { State: AddressState.Incompatible } other =>
                 ReportIncompatibility($"{other.Address} answers, but {other.RefusalReason}."),
+            { State: AddressState.OtherCluster } foreign => ReportDelay(
+                $"Only nodes of another cluster answer this node ({foreign.Address}: {foreign.RefusalReason}), so it "
+                + $"founds no cluster. Correct {node.DescribeOption("ClusterName")}, or the addresses of the members."),
             { State: AddressState.RefusesCredentials } refusing => ReportRefusal(refusing),
             var awaited => ReportWait(awaited),
         };
@@ -153,8 +174,11 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         string? obstacle = answered.Exists(HasJoined)
             ? await FindUnreadyMemberAsync(registry, cancellationToken)
             : registry.FindFoundingObstacle([.. answered.Select(link => link.Member.Address)]);
-        if (obstacle is null) return null;
+        return obstacle is null ? null : ReportDelay(obstacle);
+    }
 
+    private string ReportDelay(string obstacle)
+    {
         if (_overdueAt is null) NodeLog.JoinDelayed(node.Logger, obstacle);
         CheckOverdue();
         return obstacle;
@@ -217,7 +241,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     private IEnumerable<HostPort> ListAddresses() => views.Current.Links
         .OrderBy(link => link.HasExited)
         .Select(link => link.Member.Address)
-        .Concat((views.Membership as IDiscoveryHealth)?.ContactAddresses ?? []);
+        .Concat(Discovery.ContactAddresses);
 
     private string ReportIncompatibility(string cause)
     {
@@ -265,6 +289,6 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         string option = node.DescribeOption(nameof(PinyonNodeOptions.MinMembers));
         return $"This node reaches {reached} of the {minMembers} members that {option} asks for. Start more members, "
             + "and let discovery list unready pods too (in Kubernetes, publishNotReadyAddresses: true). "
-            + ((views.Membership as IDiscoveryHealth)?.Problem ?? "Check that the members' peer ports are reachable.");
+            + (Discovery.Problem ?? "Check that the members' peer ports are reachable.");
     }
 }

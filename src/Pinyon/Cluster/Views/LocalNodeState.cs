@@ -8,8 +8,11 @@ namespace Pinyon.Views;
 /// </summary>
 internal sealed class LocalNodeState(NodeContext node)
 {
-    /// <summary>Makes requests wait until the node has joined its cluster.</summary>
+    /// <summary>Holds the node's phase, and admits requests accordingly.</summary>
     public StartGate StartGate { get; init; } = new(start: null, node.TimeProvider);
+
+    /// <summary>What the membership provider knows beyond its member list.</summary>
+    public IDiscovery Discovery { get; init; } = IDiscovery.Of(provider: null);
 
     public LocalHealth Health { get; } = new(new MonotonicTime(node.TimeProvider));
 

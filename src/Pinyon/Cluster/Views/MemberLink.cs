@@ -277,7 +277,11 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
         if (Interlocked.Exchange(ref _hello, hello).RunId != hello.RunId) _hasUndecodableStatus = false;
     }
 
-    void IPeerObserver.OnDisconnected() => _localState.Connector?.OnDisconnected(this);
+    void IPeerObserver.OnDisconnected()
+    {
+        _localState.Connector?.OnDisconnected(this);
+        _localState.Discovery.OnDisconnected(Member);
+    }
 
     void IPeerObserver.OnReply(PeerReply reply)
     {

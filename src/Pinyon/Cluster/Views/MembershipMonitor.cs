@@ -3,8 +3,8 @@ using Pinyon.Diagnostics;
 namespace Pinyon.Views;
 
 /// <summary>
-/// Detects that this node may be cut off from other members: it reaches fewer members than the configured minimum, or
-/// its membership provider cannot discover them.
+/// Reports that this node cannot use its cluster, reaches fewer members than the configured minimum, or cannot discover
+/// them. Also pings members, so that an idle node notices a failed replica or a cut.
 /// </summary>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="minMembers">The number of slot owners, including this node, that should be reachable.</param>
@@ -16,6 +16,7 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
 
     private const int ChecksPerWarning = 60;
 
+    /// <summary>The number of checks per ping. One ping per second would triple the CPU time of an idle node.</summary>
     private const int ChecksPerProbe = 5;
 
     private long _checks;
@@ -29,7 +30,7 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
         {
             if (views.LocalState.StartGate.Obstacle is { } obstacle) return obstacle;
 
-            string? discoveryProblem = (views.Membership as IDiscoveryHealth)?.Problem;
+            string? discoveryProblem = views.LocalState.Discovery.Problem;
             ClusterView view = views.Current;
             int reachable = view.Members.Count(member => view.FindLink(member.Name) is not { State: LinkState.Down });
             if (reachable >= minMembers || node.IsClient) return discoveryProblem;
@@ -41,16 +42,20 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
         }
     }
 
+    // Of two nodes, neither is ever cut off.
+    private bool NeedsProbes => minMembers > 1 || (!node.IsClient && !views.LocalState.Discovery.PingsMembers
+        && views.Current is { Links.Length: > 1 } or { States.Recipients.Length: > 0 });
+
     /// <summary>Logs a lasting problem once per minute. Call it once per second, and not concurrently.</summary>
     public void Check()
     {
-        bool isProbeDue = minMembers > 1 && ++_checks % ChecksPerProbe == 0;
+        bool isProbeDue = ++_checks % ChecksPerProbe == 0 && !views.Current.States.IsJoining && NeedsProbes;
         if (isProbeDue && !views.LocalState.IsLeaving) node.Tasks.Observe(ProbeMembersAsync());
         if (views.LocalState.IsLeaving || Problem is not { } problem)
         {
             _failedChecks = 0;
         }
-        else if (views.LocalState.StartGate.Obstacle is not null)
+        else if (views.LocalState.StartGate is { Obstacle: not null, IsCutOff: false })
         {
             bool isDue = ++_checksBeforeJoin % ChecksPerWarning == ChecksBeforeFirstWarning;
             if (isDue && node.IsClient) NodeLog.ClientDisconnected(node.Logger, problem);
@@ -63,11 +68,15 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
     }
 
     // Otherwise only a failed request marks a member as down, so an idle node would keep counting a failed member.
-    // While enough members answer, the others need no ping.
+    // While enough members answer, the others need no ping. They take turns, so that the cost does not grow with them.
     private async Task ProbeMembersAsync()
     {
-        MemberLink[] links = [.. views.Current.Links.Where(link => link.State is LinkState.Open)];
-        bool[] answers = await Task.WhenAll(links.Take(minMembers - 1).Select(link => link.ProbeAsync()));
-        if (answers.Contains(false)) await Task.WhenAll(links.Skip(minMembers - 1).Select(link => link.ProbeAsync()));
+        MemberLink[] links = [.. views.Current.Links.Where(link => link.State is not LinkState.Down)];
+        if (links.Length == 0) return;
+        int turn = (int)(_checks / ChecksPerProbe % links.Length);
+        links = [.. links[turn..], .. links[..turn]];
+        int needed = Math.Max(minMembers - 1, 1);
+        bool[] answers = await Task.WhenAll(links.Take(needed).Select(link => link.ProbeAsync()));
+        if (answers.Contains(false)) await Task.WhenAll(links.Skip(needed).Select(link => link.ProbeAsync()));
     }
 }

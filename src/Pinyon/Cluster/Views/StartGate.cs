@@ -5,13 +5,12 @@ using Pinyon.Diagnostics;
 namespace Pinyon.Views;
 
 /// <summary>
-/// Keeps this node's callers away from the cache until the node has joined its cluster. After the join, the gate stays
-/// open even if members are lost. A client's gate also closes whenever the client reaches no member.
+/// Holds the node's <see cref="NodePhase"/>, and keeps callers away from the cache in every phase but
+/// <see cref="NodePhase.Serving"/>. This class is thread-safe.
 /// </summary>
 /// <remarks>
 /// The first requests of an embedded node start that node and wait for the start, so an application can use the cache
-/// without starting its host. If the node cannot join during its start, reads miss, and other requests are refused.
-/// A request without a fallback first waits while its application is starting, or while a client's outage is brief.
+/// without starting its host. <see cref="AdmissionPolicy"/> decides about the requests that remain afterwards.
 /// </remarks>
 /// <param name="start">
 /// Starts the node, or returns the task of the start that has already begun. If null, no request waits for a start.
@@ -19,7 +18,12 @@ namespace Pinyon.Views;
 /// <param name="time">The clock for waits.</param>
 internal sealed class StartGate(Func<Task>? start, TimeProvider time)
 {
-    /// <summary>The most requests that wait for the gate to open. Further requests are refused at once.</summary>
+    //   a member   Starting ──► Waiting ──► Serving ◄──► CutOff
+    //   a client   Starting ──► Serving ◄──► Reconnecting ──► Disconnected ──► Serving
+    //
+    // HostStarting and Disconnected are not stored, because they follow from the application's state and from time.
+
+    /// <summary>The most requests that wait for a connection or a join. Further requests are refused at once.</summary>
     public const int MaxWaiters = 4096;
 
     /// <summary>The duration of an outage after which calls fail at once, instead of waiting for its end.</summary>
@@ -31,27 +35,44 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     /// <summary>An upper bound on the duration of a start, each of whose steps has its own timeout.</summary>
     private static readonly TimeSpan MaxStartDuration = TimeSpan.FromSeconds(30);
 
+    private readonly Lock _lock = new();
+    private volatile State _state = new(start is null ? NodePhase.Serving : NodePhase.Starting);
     private volatile TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile bool _isOpen = start is null;
-    private volatile string? _obstacle;
-    private long _refusingSince;
+    private string? _cutOffReason;
     private int _waiters;
     private bool _hasLoggedWait;
     private bool _hasDeferred;
     private long _firstDeferrableAt = long.MinValue;
     private long _openCount;
 
-    /// <summary>Whether requests may proceed without calling <see cref="WaitAsync"/>.</summary>
-    public bool IsOpen => _isOpen;
+    public NodePhase Phase => _state.Phase switch
+    {
+        NodePhase.Serving => NodePhase.Serving,
+        _ when !IsClient && Application is { Started.IsCancellationRequested: false } => NodePhase.HostStarting,
+        NodePhase.Reconnecting when RefusalTime >= BriefOutageDuration => NodePhase.Disconnected,
+        var stored => stored,
+    };
 
-    /// <summary>A message that says why the started node cannot join its cluster and what to check, or null.</summary>
-    public string? Obstacle => _obstacle;
+    /// <summary>Whether requests may proceed without calling <see cref="WaitAsync"/>.</summary>
+    public bool IsOpen => _state.Phase is NodePhase.Serving;
+
+    /// <summary>Whether the member is cut off, even if its application is still starting.</summary>
+    public bool IsCutOff => _state.Phase is NodePhase.CutOff;
+
+    /// <summary>A message that says why the started node cannot use its cluster and what to check, or null.</summary>
+    public string? Obstacle => _state.Obstacle;
 
     /// <summary>Whether the node has waited for its join for so long that it is ready without it. Stays true.</summary>
     public bool IsOverdue { get; set; }
 
-    /// <summary>A task that completes when the node has joined its cluster.</summary>
-    public Task Opened => IsOpen ? Task.CompletedTask : ResumeOnCallerContextAsync(_opened.Task);
+    /// <summary>A task that completes when the node serves.</summary>
+    public Task Opened
+    {
+        get
+        {
+            lock (_lock) return IsOpen ? Task.CompletedTask : ResumeOnCallerContextAsync(_opened.Task);
+        }
+    }
 
     /// <inheritdoc cref="NodeContext.IsClient"/>
     public bool IsClient { get; init; }
@@ -61,65 +82,75 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
 
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
-    /// <summary>Whether this client reaches no server, and has been in that state only briefly.</summary>
-    public bool IsInBriefOutage => IsClient && Obstacle is not null && RefusalTime < BriefOutageDuration;
-
-    private bool IsApplicationStarting => !IsClient && Application is { Started.IsCancellationRequested: false };
-
-    private TimeSpan RefusalTime => time.GetElapsedTime(Volatile.Read(ref _refusingSince));
-
-    /// <summary>The number of calls of <see cref="Open"/>, which tells one outage from the next.</summary>
+    /// <summary>The number of times that the node has begun to serve, which tells one outage from the next.</summary>
     public long OpenCount => Volatile.Read(ref _openCount);
 
-    public void Open()
+    private TimeSpan RefusalTime => time.GetElapsedTime(_state.RefusingSince);
+
+    /// <summary>Records that the member has joined, or that the client reaches a server.</summary>
+    public void BecomeConnected()
     {
-        Interlocked.Increment(ref _openCount);
-        _isOpen = true;
-        _obstacle = null;
-        _opened.TrySetResult();
+        lock (_lock) BecomeLocked(_cutOffReason is null ? NodePhase.Serving : NodePhase.CutOff, _cutOffReason);
     }
 
-    /// <summary>Refuses requests until <see cref="Open"/> is called. A member may do so only before its join.</summary>
-    public void Refuse(string obstacle)
+    /// <summary>Records that the member cannot join yet, or that the client reaches no server.</summary>
+    public void BecomeBlocked(string obstacle)
     {
-        if (_obstacle is null) Volatile.Write(ref _refusingSince, time.GetTimestamp());
-        if (_opened.Task.IsCompleted) _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        _obstacle = obstacle;
-        _isOpen = false;
+        lock (_lock) BecomeLocked(IsClient ? NodePhase.Reconnecting : NodePhase.Waiting, obstacle);
     }
+
+    /// <summary>Records why the member is cut off, or with null that it is not. It takes effect with the join.</summary>
+    public void SetCutOff(string? reason)
+    {
+        lock (_lock)
+        {
+            if (reason == _cutOffReason) return;
+            _cutOffReason = reason;
+            if (IsOpen || IsCutOff) BecomeConnected();
+        }
+    }
+
+    /// <summary>Returns what a call does now.</summary>
+    public Admission Decide(CallKind call) => AdmissionPolicy.Decide(Phase, call);
 
     /// <summary>Starts the node if necessary, and waits for the start. Throws the start's error.</summary>
     public Task StartAsync(CancellationToken cancellationToken) =>
         IsOpen || start is null ? Task.CompletedTask : start().WaitAsync(cancellationToken);
 
-    /// <summary>Returns the error for requests that need the cluster, or null if the node has joined.</summary>
-    public CacheException? FindRefusal()
+    /// <summary>Returns the error for requests that need the cluster, or null if nothing keeps them from it.</summary>
+    public CacheException? FindRefusal() => _state switch
     {
-        string summary = IsClient ? "This client reaches no server." : "This node has not joined its cluster yet.";
-        return Obstacle is { } obstacle ? new CacheException(CacheFailure.NotJoined, $"{summary} {obstacle}") : null;
-    }
+        { Obstacle: null } => null,
+        { Phase: NodePhase.CutOff } state => CreateRefusal("Nothing was read or applied.", state),
+        { Phase: NodePhase.Waiting } state => CreateRefusal("This node has not joined its cluster yet.", state),
+        var state => CreateRefusal("This client reaches no server.", state),
+    };
 
-    /// <summary>Waits for the gate to open, if the application is starting or a client's outage is brief.</summary>
+    /// <summary>Waits for the gate to open, if the call is one that waits in the present phase.</summary>
+    /// <param name="call">The kind of call.</param>
     /// <param name="timeout">The remaining time of the request, which limits only the wait of a client.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public async Task WaitUntilOpenAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task WaitUntilOpenAsync(CallKind call, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (Obstacle is not { } obstacle || timeout == TimeSpan.Zero) return;
-        if (IsApplicationStarting)
+        if (Obstacle is not { } obstacle || Decide(call) is not Admission.Wait) return;
+        if (!IsClient)
         {
             timeout = JoinTimeout - RefusalTime;
             if (!Interlocked.Exchange(ref _hasLoggedWait, true)) NodeLog.WriteAwaitsJoin(Logger, JoinTimeout, obstacle);
         }
-        else if (!IsInBriefOutage)
-        {
-            return;
-        }
 
+        if (timeout <= TimeSpan.Zero) return;
+        CancellationToken stopping = IsClient ? default : Application!.Stopping;
+        await WaitWithinLimitAsync(
+            () => Opened.WaitAsync(stopping).CompletesWithinAsync(timeout, time, cancellationToken));
+    }
+
+    /// <summary>Runs a request's wait, or returns false at once if <see cref="MaxWaiters"/> are waiting.</summary>
+    public async ValueTask<bool> WaitWithinLimitAsync(Func<ValueTask<bool>> wait)
+    {
         try
         {
-            if (Interlocked.Increment(ref _waiters) > MaxWaiters || timeout <= TimeSpan.Zero) return;
-            CancellationToken stopping = IsClient ? default : Application!.Stopping;
-            await Opened.WaitAsync(stopping).CompletesWithinAsync(timeout, time, cancellationToken);
+            return Interlocked.Increment(ref _waiters) <= MaxWaiters && await wait();
         }
         finally
         {
@@ -135,7 +166,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<bool> MustDeferAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (IsOpen || !IsApplicationStarting) return false;
+        if (Decide(CallKind.ReplayableWrite) is not Admission.Defer) return false;
 
         Interlocked.CompareExchange(ref _firstDeferrableAt, time.GetTimestamp(), comparand: long.MinValue);
         TimeSpan remaining = timeout - time.GetElapsedTime(Volatile.Read(ref _firstDeferrableAt));
@@ -158,12 +189,12 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
         }
     }
 
-    /// <summary>Runs <see cref="StartAsync"/> and, unless the timeout is 0, <see cref="WaitUntilOpenAsync"/>.</summary>
-    /// <exception cref="CacheException">The node has started, but has not joined its cluster.</exception>
-    public async Task WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    /// <summary>Runs <see cref="StartAsync"/> and <see cref="WaitUntilOpenAsync"/>.</summary>
+    /// <exception cref="CacheException">The node has started, but cannot use its cluster.</exception>
+    public async Task WaitAsync(CallKind call, TimeSpan timeout, CancellationToken cancellationToken)
     {
         await StartAsync(cancellationToken);
-        await WaitUntilOpenAsync(timeout, cancellationToken);
+        await WaitUntilOpenAsync(call, timeout, cancellationToken);
         if (FindRefusal() is { } refusal) throw refusal;
     }
 
@@ -171,12 +202,27 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     /// Returns how long a synchronous caller must be prepared to wait for a request that takes at most
     /// <paramref name="timeout"/> once the node has started.
     /// </summary>
-    public TimeSpan ExtendTimeout(TimeSpan timeout)
+    public TimeSpan ExtendTimeout(TimeSpan timeout) => Phase switch
     {
-        if (IsOpen) return timeout;
-        return timeout + MaxStartDuration + (IsApplicationStarting ? JoinTimeout : TimeSpan.Zero);
-    }
+        NodePhase.Serving => timeout,
+        NodePhase.HostStarting => timeout + MaxStartDuration + JoinTimeout,
+        _ => timeout + MaxStartDuration,
+    };
+
+    private static CacheException CreateRefusal(string summary, State state) =>
+        new(CacheFailure.NotJoined, $"{summary} {state.Obstacle}");
 
     // Without this step, a wait with a timeout would resume through the thread pool, which virtual time forbids.
     private static async Task ResumeOnCallerContextAsync(Task task) => await task;
+
+    private void BecomeLocked(NodePhase phase, string? obstacle)
+    {
+        bool opens = phase is NodePhase.Serving;
+        if (opens) Interlocked.Increment(ref _openCount);
+        else if (_opened.Task.IsCompleted) _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        _state = new State(phase, obstacle, _state.Obstacle is null ? time.GetTimestamp() : _state.RefusingSince);
+        if (opens) _opened.TrySetResult();
+    }
+
+    private sealed record State(NodePhase Phase, string? Obstacle = null, long RefusingSince = 0);
 }

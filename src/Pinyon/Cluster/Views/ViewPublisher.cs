@@ -235,7 +235,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// <summary>
     /// Waits until a request may be sent to all members. A client that reaches none first looks for new members.
     /// </summary>
-    /// <exception cref="CacheException">This node has not joined its cluster, or is a client without one.</exception>
+    /// <exception cref="CacheException">This node cannot use its cluster.</exception>
     public async ValueTask WaitForMembersAsync(TimeSpan outageTimeout, CancellationToken cancellationToken)
     {
         if (LocalState is { Connector: { IsConnected: false } connector, StartGate.IsOpen: true })
@@ -243,7 +243,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             await connector.RefreshAsync().WaitAsync(cancellationToken);
         }
 
-        if (!LocalState.StartGate.IsOpen) await LocalState.StartGate.WaitAsync(outageTimeout, cancellationToken);
+        if (LocalState.StartGate.IsOpen) return;
+        CallKind call = outageTimeout == TimeSpan.Zero ? CallKind.Optional : CallKind.Write;
+        await LocalState.StartGate.WaitAsync(call, outageTimeout, cancellationToken);
     }
 
     public ValueTask DisposeAsync()

@@ -130,7 +130,7 @@ internal sealed class ClusterConnector(
         if (_refresh is not { IsCompleted: true }) return;
         _ = SearchForwardsIfDueAsync();
         bool isServing = StartGate.IsOpen && IsConnected;
-        TimeSpan interval = StartGate.IsInBriefOutage ? EarlyRetryInterval : RetryInterval;
+        TimeSpan interval = StartGate.Phase is NodePhase.Reconnecting ? EarlyRetryInterval : RetryInterval;
         bool isRetryDue = !isServing && HasPassed(interval, _refreshedAt);
         if (isRetryDue || views.Current.Links.Any(IsHeartbeatDue)) node.Tasks.Observe(RefreshAsync());
     }
@@ -156,12 +156,12 @@ internal sealed class ClusterConnector(
         {
             string localCache = views.LocalState.HasLocalCache ? "on" : "off";
             if (!StartGate.IsOpen) NodeLog.ClientConnected(node.Logger, views.Current.Members.Length, localCache);
-            StartGate.Open();
+            StartGate.BecomeConnected();
         }
         else
         {
             if (!wasRefusing && !views.LocalState.IsLeaving) NodeLog.ClientDisconnected(node.Logger, problem);
-            StartGate.Refuse(problem);
+            StartGate.BecomeBlocked(problem);
         }
     }
 

@@ -103,7 +103,9 @@ internal sealed class PeerRequestHandler(
         if (watch is not null) watch.Result = RequestMeasurement.Answered;
         // Reply with a ring checksum of 0, which means "not joined yet", until this node has started to join the
         // cluster. Other members then keep sending the requests for this node's slots to fallback nodes.
-        ulong ring = slots.HasStarted ? view.RingChecksum : 0;
+        // A node that is cut off tells its clients the same. A member would take that for a restart, and would then
+        // update this node's keys at once, so members are redirected instead.
+        ulong ring = slots.HasStarted && (client is null || !view.States.IsCutOff) ? view.RingChecksum : 0;
         return new PeerReply(ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
         {
             Reservation = share,

@@ -45,6 +45,9 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     /// <inheritdoc cref="ViewPublisher.IsDisconnectedClient"/>
     public bool IsDisconnected => views.IsDisconnectedClient;
 
+    /// <inheritdoc cref="StartGate.IsCutOff"/>
+    public bool IsCutOff => views.LocalState.StartGate.IsCutOff;
+
     public BackgroundTasks Tasks => node.Tasks;
 
     public GroupCounters Counters => router.LocalGroup.Counters;

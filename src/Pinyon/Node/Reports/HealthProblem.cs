@@ -16,6 +16,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member reaches fewer members than its configured minimum, or cannot discover them.</summary>
     public const string Membership = "membership";
 
+    /// <summary>Silent members leave the member with less than half of its cluster, so it serves nothing.</summary>
+    public const string CutOff = "cut_off";
+
     /// <summary>An application's removals have failed, and its node has not replayed them yet.</summary>
     public const string PendingRemovals = "pending_removals";
 
@@ -75,6 +78,7 @@ internal sealed record HealthProblem(string Code, string Message)
         Membership =>
             "Check whether the missing members have exited or are frozen, or correct --min-members and the settings "
             + "that find members.",
+        CutOff => "Restore its network, kill the members that are frozen, or start members in place of lost hosts.",
         RingMismatch =>
             "If a member is joining or leaving, run the command again. Otherwise give every node the same members, "
             + "weights and zones; 'pinyon members --node URL' shows a node's list.",

@@ -20,6 +20,9 @@ internal sealed record MemberReport
     /// <summary>The <see cref="Status"/> of a member that should receive traffic.</summary>
     public const string Ready = "ready";
 
+    /// <summary>The <see cref="Status"/> of a server that has lost most of its cluster, and serves nothing.</summary>
+    public const string CutOff = "cut_off";
+
     /// <summary>The <see cref="Status"/> of a member that is leaving the cluster or shutting down.</summary>
     public const string Draining = "draining";
 

@@ -78,7 +78,7 @@ internal sealed class MemberReporter(
             RunId = node.RunId,
             RingChecksum = view.RingChecksum,
             UptimeMs = node.Time.Now,
-            ServedSlots = view.ServedSlots.Count,
+            ServedSlots = view.States.Served.Count,
             Migration = slots.Statistics,
             MigrationProgress = EstimateProgress([.. slots.MigrationScans], view),
             BudgetBytes = options.MemoryBytes,

@@ -30,6 +30,9 @@ internal sealed class NodeHealth(
 
     public required InitialResync Resync { private get; init; }
 
+    /// <inheritdoc cref="PinyonNodeOptions.IsServer"/>
+    public required bool IsServer { get; init; }
+
     public required TimeSpan UpdateFailoverTimeout { private get; init; }
 
     /// <inheritdoc cref="JoinCondition.Incompatibility"/>
@@ -46,17 +49,20 @@ internal sealed class NodeHealth(
     /// <inheritdoc cref="LocalNodeState.IsLeaving"/>
     public bool IsLeaving => views.LocalState.IsLeaving;
 
-    /// <summary>Why this member cannot join its cluster, or null. A client never waits to join.</summary>
+    /// <summary>Why this member cannot join its cluster or is cut off, or null. Always null on a client.</summary>
     public string? JoinObstacle => node.IsClient ? null : views.LocalState.StartGate.Obstacle;
+
+    /// <inheritdoc cref="StartGate.IsCutOff"/>
+    public bool IsCutOff => views.LocalState.StartGate.IsCutOff;
 
     /// <inheritdoc cref="StartGate.IsOverdue"/>
     public bool IsJoinOverdue => views.LocalState.StartGate.IsOverdue;
 
-    /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
-    public bool IsSeparated => views.Membership is IDiscoveryHealth { IsSeparated: true };
+    /// <inheritdoc cref="IDiscovery.IsSeparated"/>
+    public bool IsSeparated => views.LocalState.Discovery.IsSeparated;
 
-    /// <inheritdoc cref="IDiscoveryHealth.Problem"/>
-    public string? DiscoveryProblem => (views.Membership as IDiscoveryHealth)?.Problem;
+    /// <inheritdoc cref="IDiscovery.Problem"/>
+    public string? DiscoveryProblem => views.LocalState.Discovery.Problem;
 
     /// <summary>
     /// Returns whether this node has received the slots and replicas that were assigned to it when it joined, has
@@ -110,7 +116,11 @@ internal sealed class NodeHealth(
         }
 
         if (DescribeRefusedUpdates() is { } refused) yield return new(HealthProblem.RefusedUpdates, refused);
-        if (members.Problem is { } membership) yield return new(HealthProblem.Membership, membership);
+        if (members.Problem is { } membership)
+        {
+            yield return new(IsCutOff ? HealthProblem.CutOff : HealthProblem.Membership, membership);
+        }
+
         if (HasRingMismatch)
         {
             yield return new(
@@ -167,7 +177,7 @@ internal sealed class NodeHealth(
     private string? DescribeRefusedUpdates()
     {
         SlotStates states = views.Current.States;
-        if (states.BlockedUpdates is not { } blocked) return null;
+        if (states.BlockedUpdates is not { } blocked || states.IsCutOff) return null;
         if (blocked.Refused.IsEmpty)
         {
             return "This node holds back updates of some keys after an outage, until it has exchanged the missed "

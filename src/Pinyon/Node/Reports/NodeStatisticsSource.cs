@@ -45,6 +45,7 @@ internal sealed class NodeStatisticsSource(
         LinksDown = views.Current.CountLinks(LinkState.Down),
         LinksSlow = LinkMonitor.SlowLinks.Count,
         LinksUnused = views.Current.CountLinks(LinkState.New),
+        IsCutOff = views.Current.States.IsCutOff,
         MembershipErrors = node.Counters.MembershipErrors.Value,
         Messages = budgets.Statistics,
         PeerPort = ReadPeerPort?.Invoke() ?? default,

@@ -13,7 +13,7 @@ namespace Pinyon.Membership.Gossip;
 /// This class drives the <see cref="GossipNode"/> state machine with a timer and a transport. The peer transport
 /// creates the instance, and the peer port must pass incoming gossip messages to it.
 /// </remarks>
-internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscoveryHealth, IAsyncDisposable, IDisposable
+internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery, IAsyncDisposable, IDisposable
 {
     /// <summary>How long a starting node waits for another member to reply.</summary>
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromMilliseconds(GossipParameters.JoinTimeout);
@@ -136,6 +136,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         }
     }
 
+    /// <inheritdoc/>
+    public bool PingsMembers => true;
+
     /// <summary>This node's gossip counters since it started.</summary>
     internal GossipStatistics Statistics
     {
@@ -206,6 +209,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => BlockingCall.Dispose(this);
 
+    /// <inheritdoc/>
+    public void OnDisconnected(Member member) => _tasks.Defer(() => ReportLost(GossipPeer.FromMember(member)));
+
     /// <summary>
     /// Decodes and processes a gossip message that arrived on the peer port. Invalid messages are counted and logged.
     /// </summary>
@@ -249,6 +255,12 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     };
 
     private bool IsOtherAddress(HostPort address) => address != _options.Self.Address;
+
+    // A temporary seed does not come back at its address, and has seeds itself if it has company.
+    private void ReportLost(GossipPeer peer)
+    {
+        if (!_options.HasTemporarySeeds) Step((node, now) => node.OnConnectionLost(peer, now));
+    }
 
     private void RecordDelivery(GossipPeer receiver, bool isDelivered)
     {
@@ -317,7 +329,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
 
         foreach (OutgoingGossip outgoing in messages) _tasks.Observe(SendAsync(outgoing));
         if (_node.ConflictingMember is { } conflictingMember) YieldName(conflictingMember);
-        else if (_node.HasJoined) _joined.TrySetResult();
+        else if (_node.HasJoined && (_options.HasTemporarySeeds || !_node.AwaitsJoins)) _joined.TrySetResult();
     }
 
     /// <summary>
@@ -356,6 +368,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
             // errors, such as a rejected certificate, explain more.
             if (_sendFailure is null or SocketException or OperationCanceledException) _sendFailure = error;
             Step((node, now) => node.OnSendFailed(outgoing.To, now));
+            if (error is SocketException { SocketErrorCode: SocketError.ConnectionRefused }) ReportLost(outgoing.To);
         }
     }
 

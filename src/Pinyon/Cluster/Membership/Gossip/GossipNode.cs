@@ -49,7 +49,10 @@ internal sealed class GossipNode
     private readonly GossipOutbox _outbox;
     private readonly FailureDetector _prober;
     private readonly LocalMemberRecord _local;
+    private readonly HashSet<HostPort> _lostSeeds = [];
     private bool _isAlone;
+    private long _awaitsJoinsUntil;
+    private long _nextSeedRetryAt;
     private long? _aloneAt;
     private long _suspicions;
     private long _lastCallAt;
@@ -79,7 +82,9 @@ internal sealed class GossipNode
         _joiner = new ClusterJoiner(self, _identity, _seeds, _table, _outbox);
         _prober = new FailureDetector(self.Name, _table, _outbox, random);
         _local = new LocalMemberRecord(new Rumor(self, incarnation), _table, _rumors, _outbox);
-        if (_seeds.Addresses.Count == 0) StartAlone();
+        if (_seeds.Addresses.Count > 0) return;
+        StartAlone();
+        _awaitsJoinsUntil = GossipParameters.FounderDelay;
     }
 
     /// <summary>The latest known state of every member, including this node, in no particular order.</summary>
@@ -102,6 +107,9 @@ internal sealed class GossipNode
     /// both announce themselves before either has learned of the other.
     /// </summary>
     public bool HasJoined => IsAnnounced && (_isAlone || _table.LiveCount > 1);
+
+    /// <summary>Whether this node has no seeds, and still waits for a running cluster to find it.</summary>
+    public bool AwaitsJoins => _time < _awaitsJoinsUntil && _table.LiveCount <= 1;
 
     /// <inheritdoc cref="LocalMemberRecord.ConflictingMember"/>
     public Member? ConflictingMember => _local.ConflictingMember;
@@ -126,7 +134,8 @@ internal sealed class GossipNode
     {
         get
         {
-            bool isIdle = IsAnnounced && !HasRumors && !_table.HasSuspects;
+            if (_lostSeeds.Count > 0) return Math.Clamp(_nextSeedRetryAt - _time, 1, GossipParameters.TickInterval);
+            bool isIdle = IsAnnounced && !HasRumors && !_table.HasSuspects && !AwaitsJoins;
             if (!isIdle || _prober.NextProbeAt is not { } next) return GossipParameters.TickInterval;
             return next > _time
                 ? Math.Min(next - _time, GossipParameters.IdleTickInterval)
@@ -155,6 +164,7 @@ internal sealed class GossipNode
 
         if (_time >= _nextGossipAt) SpreadRumors();
         if (_time >= _nextReconnectAt) Reconnect();
+        if (_time >= _nextSeedRetryAt) RetryLostSeeds();
         return _outbox.Drain();
     }
 
@@ -172,6 +182,10 @@ internal sealed class GossipNode
 
         // Keep waiting if another node has answered at the seed address that also leads to this node.
         if (message is { Kind: GossipMessageType.Introduction, Sequence: > 0 }) _aloneAt = null;
+
+        // A cluster that remembers this node is about to take it in, which can be slow in a new process.
+        bool isRemembered = message.Facts.HasFlag(JoinFacts.KnowsReceiverName);
+        if (AwaitsJoins && isRemembered) _awaitsJoinsUntil = GossipParameters.JoinTimeout / 2;
         if (!_joiner.Receive(message, _time)) return _outbox.Drain();
 
         bool isTable = message.Kind is GossipMessageType.Push or GossipMessageType.PushPull;
@@ -197,6 +211,18 @@ internal sealed class GossipNode
     {
         AdvanceClock(now);
         _prober.OnSendFailed(to);
+        return _outbox.Drain();
+    }
+
+    /// <summary>
+    /// Reports that a node has closed or refused a connection, so its process may have ended. A seed is then contacted
+    /// again soon, because it cannot find its cluster after a restart if it has no seeds of its own.
+    /// </summary>
+    /// <returns>The messages to send.</returns>
+    public IReadOnlyList<OutgoingGossip> OnConnectionLost(GossipPeer peer, long now)
+    {
+        AdvanceClock(now);
+        if (!_joiner.IsAlone) _lostSeeds.UnionWith(_seeds.FindAddressesOf(peer));
         return _outbox.Drain();
     }
 
@@ -355,6 +381,15 @@ internal sealed class GossipNode
 
         _nextReconnectAt = _time + (long)(_reconnectInterval * (0.75 + (_random.NextDouble() / 2)));
         _reconnectInterval = Math.Min(2 * _reconnectInterval, GossipParameters.MaxReconnectInterval);
+    }
+
+    // A seed that refuses the connection is reported as lost again.
+    private void RetryLostSeeds()
+    {
+        if (_lostSeeds.Count == 0) return;
+        foreach (HostPort seed in _lostSeeds.Take(GossipParameters.ReconnectFanout)) _joiner.PullFromSeed(seed);
+        _lostSeeds.Clear();
+        _nextSeedRetryAt = _time + GossipParameters.LostSeedInterval;
     }
 
     /// <summary>

@@ -84,6 +84,15 @@ internal static class GossipParameters
     public const long JoinRetryInterval = 500;
 
     /// <summary>
+    /// How long a node without seeds waits for others to join it, in milliseconds. It may be a seed that has restarted,
+    /// and whose cluster is running.
+    /// </summary>
+    public const long FounderDelay = 2 * LostSeedInterval;
+
+    /// <summary>The interval at which members contact a seed that refuses connections, in milliseconds.</summary>
+    public const long LostSeedInterval = 250;
+
+    /// <summary>
     /// How long a starting node keeps waiting for other members after it has received its own join request through its
     /// only seed address, in milliseconds. It waits because the seed may be a DNS name that also resolves to other
     /// members.

@@ -47,6 +47,11 @@ internal sealed class SeedList
     /// <summary>Returns whether a node runs at one of the seed addresses.</summary>
     public bool Contains(GossipPeer node) => GetPosition(node.Address) > 0 || _answeredRunIds.Contains(node.RunId);
 
+    /// <summary>Returns the seed addresses at which a node may run.</summary>
+    public IEnumerable<HostPort> FindAddressesOf(GossipPeer node) => GetPosition(node.Address) > 0
+        ? [node.Address]
+        : HostNames.Where(seed => seed.Port == node.Address.Port);
+
     /// <summary>Records the sender of an introduction that answers a pull to a seed, and ignores others.</summary>
     public void RecordAnswer(GossipMessage introduction)
     {

@@ -10,7 +10,7 @@ namespace Pinyon.Membership.Polling;
 /// name, so that slots are assigned to names rather than addresses.
 /// </remarks>
 internal abstract partial class PollingMembership
-    : IJoinableMembershipProvider, IIntroductionReceiver, IDiscoveryHealth, IAsyncDisposable, IDisposable
+    : IJoinableMembershipProvider, IIntroductionReceiver, IDiscovery, IAsyncDisposable, IDisposable
 {
     // The list need not have every member. A Kubernetes service omits a pod that is not ready yet, and a terminating
     // pod that still migrates its slots. Such unlisted members are found as follows:
@@ -172,7 +172,7 @@ internal abstract partial class PollingMembership
     /// <summary>Returns the listed addresses, or null to keep the previous ones.</summary>
     protected abstract Task<IEnumerable<HostPort>?> ListAsync(CancellationToken cancellationToken);
 
-    /// <inheritdoc cref="IDiscoveryHealth.Problem"/>
+    /// <inheritdoc cref="IDiscovery.Problem"/>
     protected abstract string? FindProblem();
 
     protected virtual void OnJoinTimedOut()

@@ -43,6 +43,11 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
     /// </summary>
     public bool IsJoining { get; init; }
 
+    /// <summary>
+    /// Whether this node is cut off from most of its cluster. It then keeps its roles, but serves no caller.
+    /// </summary>
+    public bool IsCutOff { get; init; }
+
     /// <summary>The served slots in which this node applies no updates, or null if there are none.</summary>
     public BlockedUpdates? BlockedUpdates { get; init; }
 
@@ -67,6 +72,7 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
         && (Migrating, Stored, Complete).Equals((other.Migrating, other.Stored, other.Complete))
         && (Suspended, Yielded, Outdated).Equals((other.Suspended, other.Yielded, other.Outdated))
         && (IsJoining, BlockedUpdates, Awaited).Equals((other.IsJoining, other.BlockedUpdates, other.Awaited))
+        && IsCutOff == other.IsCutOff
         && Peers.SequenceEqual(other.Peers);
 
     public override int GetHashCode() => Served.GetHashCode();
