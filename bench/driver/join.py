@@ -21,32 +21,30 @@ WARMUP_SECONDS = 4
 SECONDS_BEFORE = 4
 FILL_BYTES = 256 << 10
 CASES = {"100 B": (100, 300_000), "10 KB": (10_000, 40_000)}  # The size of a value, and the number of entries.
-# The builds of the running nodes and of the joining node. The mixed pairs show which side's compilation delays reads.
-BUILDS = {"native": (NATIVE, NATIVE), "JIT": (CURRENT, CURRENT),
-          "JIT joins native": (NATIVE, CURRENT), "native joins JIT": (CURRENT, NATIVE)}
+BUILDS = {"native": NATIVE, "JIT": CURRENT}
 
 
 def measure(plan):
     """Returns {build: {case: [sample per round]}}."""
-    return {name: measure_builds(plan, builds) for name, builds in BUILDS.items()}
+    return {name: measure_build(plan, build) for name, build in BUILDS.items()}
 
 
-def measure_builds(plan, builds):
+def measure_build(plan, build):
     results = {case: [] for case in CASES}
     for _ in range(plan.slow_rounds):
         for case, (value_bytes, count) in CASES.items():
-            sample = measure_join(*builds, value_bytes, count // 5 if plan.quick else count)
+            sample = measure_join(build, value_bytes, count // 5 if plan.quick else count)
             progress(f"  {case}: p99 {sample['migrating']['p99'] / sample['before']['p99']:.2f} times that before")
             results[case].append(sample)
     return results
 
 
-def measure_join(running_build, joining_build, value_bytes, count):
+def measure_join(build, value_bytes, count):
     """Returns the latencies at rest, while an unrelated and then the joining process start, and while slots migrate."""
     ports = free_ports(9)
     http_ports, peer_ports, resp_port = ports[:4], ports[4:8], ports[8]
     with Processes() as processes:
-        def start_node(i, *flags, build=running_build):
+        def start_node(i, *flags):
             seed = f"127.0.0.1:{peer_ports[0]}"
             return processes.start_node(build, f"node{i}", http_ports[i], peer_ports[i], "--join", seed, *flags)
 
@@ -60,11 +58,11 @@ def measure_join(running_build, joining_build, value_bytes, count):
         with Reader(resp_port, b"x" * value_bytes, count) as reader:
             time.sleep(WARMUP_SECONDS + SECONDS_BEFORE)
             rested = time.time()
-            unrelated = processes.start_node(joining_build, "unrelated", http_ports[3], peer_ports[3])
+            unrelated = processes.start_node(build, "unrelated", http_ports[3], peer_ports[3])
             wait_until_ready(unrelated, lambda: check_log("unrelated is ready", 1))
             unrelated.kill()
             earlier, started = len(processes.read_log()), time.time()
-            joining = start_node(2, build=joining_build)
+            joining = start_node(2)
             wait_until_ready(joining, lambda: check_log("Finished migrating to node2", 2))
             wait_until_ready(joining, lambda: http_request(http_ports[2], "/healthz/ready"))
         log = processes.read_log()[earlier:]

@@ -380,10 +380,12 @@ def render_workloads(page, data):
     page.prose("""
         Next, the group has a single owner, and the clients connect to another node. Redis is as far from its clients as
         that owner. The time of a save is the inverse of the throughput.""")
-    page.comparisons("Time", [compare(case, subjects, "time") for case, subjects in data["one_owner"].items()])
-    page.table(["Case", "Server CPU time, Pinyon", "Redis", "Errors, Pinyon"], [
-        [case, *(figure(samples, "cpu") for samples in subjects.values()),
-         whole(sum(sample["errors"] for sample in subjects[PINYON]))] for case, subjects in data["one_owner"].items()])
+    one_owner = data["one_owner"]
+    rows = [compare(case, subjects, "time") for case, subjects in one_owner.items()]
+    page.table(["Time", PINYON, rows[0][1], "Ratio", "Result", "Server CPU, Pinyon", "Server CPU, Redis"], [
+        [case, *cells, *(figure(samples, "cpu") for samples in one_owner[case].values())] for case, _, *cells in rows])
+    errors = sum(sample["errors"] for subjects in one_owner.values() for sample in subjects[PINYON])
+    page.prose(f"Pinyon returned {whole(errors)} errors.")
     page.prose(f"On one node, a script decodes and encodes {len(workloads.DOCUMENT) / 1000:.0f} KB of JSON.")
     page.comparisons("Server CPU time", [compare("cjson", data["cjson"], "cpu")])
 
@@ -425,21 +427,23 @@ def render_startup(page, data):
 def render_outages(page, data):
     page.prose(f"""
         Instances of a minimal web application reach one server through a relay, which either resets all connections or
-        silently holds back all data. The figures are counts from one run, and lower is better. Pinyon is a client with
-        default settings. FusionCache has Redis as L2 and backplane, auto-recovery, and the timeouts that its guide
-        recommends. Microsoft's HybridCache has no backplane, so its L1 expires after {outages.MICROSOFT_L1_SECONDS}
-        seconds. Both store sessions with Microsoft's Redis cache.
+        silently holds back all data. Each cell has the count with resets, and then the count with held-back data. The
+        counts are from one run, and lower is better. Pinyon is a client with default settings. FusionCache has Redis as
+        L2 and backplane, auto-recovery, and the timeouts that its guide recommends. Microsoft's HybridCache has no
+        backplane, so its L1 expires after {outages.MICROSOFT_L1_SECONDS} seconds. Both store sessions with Microsoft's
+        Redis cache.
 
         One instance removes a key and a tag at the start of a cut, and two instances read the entries
         {outages.RECOVERY_SECONDS} seconds after its end. When the database fails too, fail-safe is on, except in
         Microsoft's HybridCache, which has none. In the last table, nothing is cut: Pinyon is embedded with `MinMembers`
         set to 2, and the second instance starts {outages.SECOND_INSTANCE_SECONDS} seconds after the first.""")
-    tables = {"Outage": {", reset": data["reset"], ", silent": data["cut"]}, "Startup": {"": data["start"]}}
-    for title, columns in tables.items():
-        counts = {cache.partition(",")[0] + suffix: rows
-                  for suffix, caches in columns.items() for cache, rows in caches.items()}
-        page.table([title, *counts], [
-            [row, *(whole(rows[row]) for rows in counts.values())] for row in next(iter(counts.values()))])
+    reset, silent = data["reset"], data["cut"]
+    page.table(["Outage", *(cache.partition(",")[0] for cache in reset)], [
+        [row, *(f"{whole(reset[cache][row])}; {whole(silent[cache][row])}" for cache in reset)]
+        for row in next(iter(reset.values()))])
+    start = data["start"]
+    page.table(["Startup", *(cache.partition(",")[0] for cache in start)], [
+        [row, *(whole(counts[row]) for counts in start.values())] for row in next(iter(start.values()))])
 
 
 def render_quiet(page, data):
@@ -468,10 +472,10 @@ def render_quiet(page, data):
             ("Idle: additional share for the JIT compiler", "jit_cpu", "{:.2%}".format),
             ("Idle: packets per instance", "packets", rate),
             ("Idle: reads that wait", "idle_waited", percent)]
-    for count, samples in data.items():
-        page.table([f"{count} instances", *samples], [
-            [label, *("–" if sample[field] is None else format_value(sample[field]) for sample in samples.values())]
-            for label, field, format_value in rows])
+    columns = {f"{count} × {cache}": sample for count, samples in data.items() for cache, sample in samples.items()}
+    page.table(["Instances", *columns], [
+        [label, *("–" if sample[field] is None else format_value(sample[field]) for sample in columns.values())]
+        for label, field, format_value in rows])
 
 
 def render_collections(page, data):
@@ -633,8 +637,8 @@ def render_join(page, data):
     page.prose(f"""
         Two nodes store {counts}, and a third node joins. A Python client reads {join.READS_PER_SECOND:,} keys per
         second on schedule, and every read must hit. The table shows the p99 latency. An unrelated server starts first,
-        which shows the cost of sharing the cores with a starting process. JIT nodes compile their
-        code while they serve, and the mixed rows show on which side that matters.""")
+        which shows the cost of sharing the cores with a starting process. JIT nodes compile their code while they
+        serve.""")
     phases = {"before": "At rest", "unrelated": "Unrelated start", "starting": "Node starts", "migrating": "Migration"}
     page.table(["Nodes", "Values", *phases.values(), "Entries moved"], [
         [build, case,
@@ -685,11 +689,15 @@ def render_scale(page, data):
         and not stopping. A failover is one node marking another as down, which is correct only after the kill. On a
         saturated machine, the client falls behind its rate, as the request counts show. Embedded nodes are web
         applications.""")
-    columns = {"seconds": duration, "requests": whole, "failed": whole, "missed": whole, "lost": whole,
-               "failovers": whole, "slowest": duration}
-    header = ["Nodes", "Change", "Duration", "Requests", "Failed", "Misses", "Keys lost", "Failovers", "Slowest"]
-    page.table(header, [
-        [cluster, name, *(format_value(result[field]) for field, format_value in columns.items())]
+    columns = {"Duration": ("seconds", duration), "Requests": ("requests", whole), "Failed": ("failed", whole),
+               "Misses": ("missed", whole), "Keys lost": ("lost", whole), "Failovers": ("failovers", whole),
+               "Slowest": ("slowest", duration)}
+    if not any(result[field] for changes in data["changes"].values() for result in changes.values()
+               for field in ("failed", "missed", "lost")):
+        page.prose("No request failed or missed, and no key was lost.")
+        del columns["Failed"], columns["Misses"], columns["Keys lost"]
+    page.table(["Nodes", "Change", *columns], [
+        [cluster, name, *(format_value(result[field]) for field, format_value in columns.values())]
         for cluster, changes in data["changes"].items() for name, result in changes.items()], text_columns=2)
 
 

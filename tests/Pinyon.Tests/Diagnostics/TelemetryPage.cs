@@ -67,12 +67,15 @@ internal static class TelemetryPage
         ## Events
 
         A node logs these events in the category `Pinyon.PinyonNode`. Their IDs are stable, so alerts can rely on them.
-        The tables show the first sentence of each message; most warnings continue with advice.
+        Each message explains its event, and most warnings also say what to do.
+
+        | Level | IDs and names |
+        |---|---|
 
         """;
 
     public static string Write(IEnumerable<Instrument> instruments) =>
-        Metrics + string.Concat(MetricTables(instruments)) + FrontEnds + Traces + string.Concat(EventTables());
+        Metrics + string.Concat(MetricTables(instruments)) + FrontEnds + Traces + string.Concat(EventRows());
 
     private static IEnumerable<string> MetricTables(IEnumerable<Instrument> instruments) =>
         from instrument in instruments.OrderBy(instrument => instrument.Name, StringComparer.Ordinal)
@@ -87,17 +90,14 @@ internal static class TelemetryPage
         _ => throw new ArgumentException($"{instrument.Name} has an unsupported instrument type.", nameof(instrument)),
     };
 
-    private static IEnumerable<string> EventTables() =>
+    private static IEnumerable<string> EventRows() =>
         from type in new[] { typeof(NodeLog), typeof(BackgroundTasks) }
         from method in type.GetMethods(BindingFlags.Static | BindingFlags.Public)
         let message = method.GetCustomAttribute<LoggerMessageAttribute>()
         where message is not null
         orderby message.Level descending, message.EventId
-        group $"| {message.EventId} {method.Name} | {FirstSentence(message.Message)} |" by message.Level into rows
-        select Table($"{rows.Key} events", "| ID and name | Message |", rows);
-
-    private static string FirstSentence(string template) =>
-        template.Split(". ")[0].TrimEnd('.').Replace(":N0}", "}", StringComparison.Ordinal) + ".";
+        group $"{message.EventId} {method.Name}" by message.Level into events
+        select $"| {events.Key} | {string.Join(", ", events)} |\n";
 
     private static string Table(string title, string header, IEnumerable<string> rows) =>
         $"\n### {title}\n\n{header}\n|---|---|\n{string.Join('\n', rows)}\n";
