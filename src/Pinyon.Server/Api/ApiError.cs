@@ -2,7 +2,7 @@ namespace Pinyon.Server.Api;
 
 /// <summary>
 /// A kind of error that the server reports to clients. The static members are the complete table of errors, which the
-/// REST API and the gRPC API share. docs/reference/rest.md documents the table.
+/// REST API and the gRPC API share. docs/server/http.md documents the table.
 /// </summary>
 /// <param name="Code">The stable identifier by which programs recognize the error.</param>
 /// <param name="Status">The HTTP status code.</param>
@@ -84,8 +84,11 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
 
     public static readonly ApiError Busy = Transient("busy", 503, "Too many requests are waiting. Try again.");
 
-    public static readonly ApiError NotJoined =
-        Transient("not_joined", 503, "The node has not joined its cluster yet. Use another node.");
+    public static readonly ApiError NotJoined = Transient(
+        "not_joined",
+        503,
+        "The node has not joined its cluster yet, or is cut off from most of it. Nothing was applied. Use another "
+        + "node, or retry when enough members are reachable.");
 
     public static readonly ApiError ShuttingDown =
         Transient("shutting_down", 503, "The node is shutting down. Send the request to another node.");
