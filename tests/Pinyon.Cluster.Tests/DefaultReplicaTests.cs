@@ -18,7 +18,9 @@ public sealed class DefaultReplicaTests
         Dictionary<ServerNode, int> ports = cluster.Nodes.ToDictionary(node => node, _ => Ports.Next());
         await Task.WhenAll(cluster.Nodes.Select(async node =>
         {
-            await node.StartAsync("--join", cluster.Nodes[0].Peer, "--resp", $"{ports[node]}", "--memory", "64MB");
+            await node.StartAsync(
+                "--join", cluster.Nodes[0].Peer, "--resp", $"{ports[node]}", "--memory", "64MB",
+                "--request-timeout", "30s");
             await node.Process.LineAsync("Redis clients at", Cancellation);
         }));
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 3)));
@@ -48,7 +50,7 @@ public sealed class DefaultReplicaTests
                 .Prepend($"SELECT {database}");
             List<RespReply> replies =
                 await connection.SendAsync([.. lines.Select(line => new FuzzCommand(line.Split(' ')))], Cancellation);
-            replies.Skip(1).Count(reply => reply.IsError || reply.Integer != expected).ShouldBe(0, command);
+            replies.Skip(1).Select(reply => reply.Raw).Distinct().ShouldBe([$":{expected}\r\n"], command);
         }
     }
 }
