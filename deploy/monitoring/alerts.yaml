@@ -84,6 +84,14 @@ groups:
             {{ $labels.pinyon_node }} had no space for replicated or migrated entries of {{ $labels.pinyon_group }}.
             Pause deployments, add memory, and write the missing keys again.
 
+      - alert: PinyonNodeCutOff
+        expr: pinyon_nodes_cut_off > 0
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.pinyon_node }} is cut off from most of its cluster, and serves nothing.
+            Repair its network, or replace the members that it has lost.
+
       - alert: PinyonEntriesDropped
         expr: >-
           increase(pinyon_migration_entries_dropped_total[10m]) > 0

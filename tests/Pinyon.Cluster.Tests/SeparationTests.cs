@@ -168,7 +168,8 @@ public sealed class SeparationTests(ITestOutputHelper output) : IDisposable
     {
         Tier.Require(File.Exists("/usr/bin/etcd"), "etcd is not installed");
         string url = $"http://{host.Address}:2379";
-        string[] flags = ["--data-dir", _directory.FullName, "--listen-client-urls", url, "--advertise-client-urls", url];
+        string[] flags =
+            ["--data-dir", _directory.FullName, "--listen-client-urls", url, "--advertise-client-urls", url];
         return RunningProcess.Start(host.Prefix[0], [.. host.Prefix.Skip(1), "/usr/bin/etcd", .. flags]);
     }
 }

@@ -12,7 +12,7 @@ internal sealed record ClusterPlan(ClusterKind Kind, IReadOnlyList<HostPort> Con
     /// <summary>Whether discovery publishes a record of each process, with its run ID and weight.</summary>
     public bool IsFoundByRunId => Kind is ClusterKind.Local or ClusterKind.Gossip or ClusterKind.Etcd;
 
-    /// <summary>Resolves options. If they select several sources, which validation rejects, the first applies.</summary>
+    /// <summary>Resolves options. Of several sources, which validation rejects, the first applies.</summary>
     public static ClusterPlan Of(PinyonOptions options)
     {
         ClusterKind kind = options switch

@@ -208,7 +208,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     private static IEnumerable<string> ValidateOwnAddress(PinyonOptions options)
     {
         var plan = ClusterPlan.Of(options);
-        if (!plan.IsDiscovered || (plan.Kind is ClusterKind.Database && options.AdvertisedEndpoint is null)) yield break;
+        bool choosesAddress = plan.Kind is ClusterKind.Database && options.AdvertisedEndpoint is null;
+        if (!plan.IsDiscovered || choosesAddress) yield break;
 
         // Check that other members can reach this node's address; a loopback address is an error if they are on other
         // machines. If PeerEndpoint is set explicitly, only seeds count as other members, because members on one
@@ -294,7 +295,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         {
             yield return $"{options.Describe(Members)} puts this node at {own.Address}, {risk}";
         }
-        else if (plan.IsDiscovered && !plan.Contacts.Append(OwnAddress.Resolve(options)).All(MemberAddresses.IsLoopback))
+        else if (plan.IsDiscovered
+            && !plan.Contacts.Append(OwnAddress.Resolve(options)).All(MemberAddresses.IsLoopback))
         {
             yield return $"Members on other machines need an open peer port on this node, {risk}";
         }

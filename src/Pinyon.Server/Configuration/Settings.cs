@@ -167,9 +167,9 @@ internal static class Settings
             + "reused address, and can share an etcd. Give each cluster on a network its own name.")
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
         new("--min-members COUNT", "The number of members, including this node, that a starting node must reach. Until "
-            + "then, it is not ready, its reads miss, and it refuses writes. A node that loses members later stays "
-            + "ready, but /healthz and the log report a problem. If those members are silent, instead of having left "
-            + "or exited, the node also refuses updates, such as INCR and HSET.",
+            + "then, it is not ready, its reads miss, and it refuses writes. If silent members later leave a node "
+            + "below this number, it refuses updates, such as INCR and HSET. If they are most of its cluster, it "
+            + "serves nothing until it has this number again. Members that leave or exit do not count.",
             "Use a majority of the nodes, so that a node that restarts without its network cannot overwrite the "
             + "cluster's entries. Discovery must then list unready nodes too.") { Default = "1", Min = "1" },
         new("--update-failover-timeout TIME", "How long updates of a silent member's keys fail, before another node "

@@ -57,8 +57,8 @@ public sealed class CutOffApplicationTests
         VirtualNode node, string value, HybridCacheEntryFlags flags = default)
     {
         var cache = node.Get<HybridCache>();
-        string[] values = await Task.WhenAll(Keys.Select(async key =>
-            await cache.GetOrCreateAsync(key, _ => new ValueTask<string>(value), new() { Flags = flags }, ["tag"], Token)));
+        string[] values = await Task.WhenAll(Keys.Select(async key => await cache.GetOrCreateAsync(
+            key, _ => new ValueTask<string>(value), new() { Flags = flags }, ["tag"], Token)));
         return values.Distinct();
     }
 }

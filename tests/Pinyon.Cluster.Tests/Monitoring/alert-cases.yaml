@@ -7,6 +7,8 @@ tests:
       - {series: 'up{job="well"}', values: 1x30}
       - {series: 'pinyon_links{job="ill",pinyon_state="down"}', values: 1x30}
       - {series: 'pinyon_links{job="well",pinyon_state="down"}', values: 0x30}
+      - {series: 'pinyon_nodes_cut_off{job="ill"}', values: 1x30}
+      - {series: 'pinyon_nodes_cut_off{job="well"}', values: 0x30}
       - {series: 'pinyon_links_slow{job="ill"}', values: 1x30}
       - {series: 'pinyon_links_slow{job="well"}', values: 0x23 1x6}
       - {series: 'pinyon_peer_ring_mismatches_total{job="ill"}', values: 0+5x30}
@@ -46,4 +48,4 @@ tests:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples:
-          - {labels: '{job="ill"}', value: 16}
+          - {labels: '{job="ill"}', value: 17}

@@ -15,7 +15,7 @@ public sealed class RefusedUpdateTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Nobody_updates_the_keys_of_an_owner_that_is_briefly_cut_off(int replicas) => Run(replicas, async cluster =>
+    public void Nobody_updates_the_keys_of_an_owner_that_is_cut_off(int replicas) => Run(replicas, async cluster =>
     {
         await cluster.CutOffAsync('a', "bc");
 
@@ -167,7 +167,7 @@ public sealed class RefusedUpdateTests
             cluster.Set("ab");
             await cluster.PassAsync(60_000);
             (await IncrementAsync(cluster, "ab")).ShouldBe("UpdateRefused UpdateRefused");
-            DescribeHealth(cluster, 'a').ShouldStartWith("This node refuses all updates, because it is below MinMembers");
+            DescribeHealth(cluster, 'a').ShouldStartWith("This node refuses all updates, because it is below");
 
             cluster.Start("d", "abd");
             await cluster.ChangeAsync("abd");

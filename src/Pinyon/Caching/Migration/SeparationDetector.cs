@@ -17,8 +17,8 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
     //
     //   1  Silent members leave this node with fewer than half. This can also happen while it catches up.
     //   2  It has half again, or its time is up and it has its minimum. A killed container looks silent forever.
-    //   3  The members that it reaches have answered a new round, and know of no other writes to its slots. Links return
-    //      one by one, so a slot's other owner may be a member that this node does not reach yet.
+    //   3  The members that it reaches have answered a new round, and know of no other writes to its slots. Links
+    //      return one by one, so a slot's other owner may be a member that this node does not reach yet.
 
     /// <summary>How long a silent member counts, and how long a node that has its minimum stays cut off.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
@@ -56,8 +56,9 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
     private bool HasMinimum => ReachedCount >= minMembers;
 
     // A member that has joined in place of a silent one does not make the cluster larger.
-    private int ClusterSize =>
-        _silent.Count == 0 ? ReachedCount : Math.Min(ReachedCount + _silent.Count, _silent.Values.Max(each => each.Size));
+    private int ClusterSize => _silent.Count == 0
+        ? ReachedCount
+        : Math.Min(ReachedCount + _silent.Count, _silent.Values.Max(each => each.Size));
 
     /// <summary>Returns whether <see cref="Update"/> is due although no member has changed.</summary>
     public bool IsDue(long now) => now >= _deadline && (_stage is Stage.CatchingUp || (IsCutOff && HasMinimum));

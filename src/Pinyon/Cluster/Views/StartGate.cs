@@ -99,7 +99,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
         lock (_lock) BecomeLocked(IsClient ? NodePhase.Reconnecting : NodePhase.Waiting, obstacle);
     }
 
-    /// <summary>Records why the member is cut off, or with null that it is not. It takes effect with the join.</summary>
+    /// <summary>Records why the member is cut off, or with null that it is not. It applies from the join on.</summary>
     public void SetCutOff(string? reason)
     {
         lock (_lock)
