@@ -115,5 +115,5 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
         (_stage, _deadline) = (stage, now + (long)duration.TotalMilliseconds);
 
     /// <summary>When a member fell silent, and how many members this node reached together with it.</summary>
-    private readonly record struct Silence(long Since, int Size);
+    private sealed record Silence(long Since, int Size);
 }
