@@ -14,7 +14,8 @@ namespace Pinyon.Resp.Execution;
 /// </summary>
 internal static class LocalCommands
 {
-    private const int MaxKeysOnStack = 1024;
+    /// <summary>The keys of a local MGET, which reserves no memory for them.</summary>
+    private const int MaxKeys = 1024;
 
     public static bool TrySet(
         CacheGroup group, in CommandArguments arguments, int valueIndex, long timeToLive, RespWriter output)
@@ -30,7 +31,7 @@ internal static class LocalCommands
     /// <summary>Executes MGET atomically, unless its reply exceeds <see cref="SplitRead.MaxAtomicBytes"/>.</summary>
     public static bool TryGetMany(CacheGroup group, in CommandArguments arguments, RespWriter output)
     {
-        if (group.Api.Options.HasLoader) return false;
+        if (group.Api.Options.HasLoader || arguments.Count - 1 > MaxKeys) return false;
         for (int i = 1; i < arguments.Count && !group.Api.Local.IsOnlyMember; i++)
         {
             if (!group.Api.Local.Serves(group.Api.Local.GetSlot(arguments[i]))) return false;
@@ -59,7 +60,7 @@ internal static class LocalCommands
     {
         int keyCount = arguments.Count - 1;
         int freeBytes = SplitRead.MaxAtomicBytes;
-        Span<bool> isHit = keyCount <= MaxKeysOnStack ? stackalloc bool[keyCount] : new bool[keyCount];
+        Span<bool> isHit = stackalloc bool[keyCount];
         output.WriteArrayHeader(keyCount);
         for (int i = 1; i <= keyCount; i++)
         {

@@ -1,5 +1,6 @@
 using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
 
@@ -7,16 +8,20 @@ namespace Pinyon.Resp.Execution;
 
 /// <summary>A command that treats each of its keys alike, and is split into one operation for each slot.</summary>
 /// <remarks>
+/// <para>
 /// The keys of one slot become a procedure with the same command. A key that is alone in its slot becomes a plain
 /// operation if there is one. A command with many keys runs in steps, each with a batch of its own.
+/// </para>
+/// <para>
+/// A command within the limits of a transaction is atomic. A write then becomes an <see cref="AtomicWrite"/> instead.
+/// A read keeps its keys blocked in the batch, and is repeated as an <see cref="AtomicRead"/> unless its parts are a
+/// snapshot. A read with several steps starts as one.
+/// </para>
 /// </remarks>
 internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : ForwardedCommand(row, stored)
 {
     /// <summary>The number of keys in one step, unless all keys of the command are in one slot.</summary>
     public const int MaxKeysPerStep = 1024;
-
-    /// <summary>The space that a writer needs beyond its contents in order to write a length.</summary>
-    private const int MaxHeaderBytes = 32;
 
     /// <summary>The 64-bit words of a bitmap that tells which slots a step may already have.</summary>
     private const int SlotFilterWords = 128;
@@ -34,7 +39,17 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     /// <summary>For each key of the current step, in order: the key and its operation.</summary>
     protected List<(CacheKey Key, Part Part)> Keys { get; } = [];
 
-    public sealed override void AddTo(Pipeline pipeline)
+    /// <summary>Whether the command is a read that has several parts or steps, and fits in a transaction.</summary>
+    protected bool MustBeSnapshot { get; private set; }
+
+    protected bool IsLastStep => _nextKey == KeyCount;
+
+    /// <summary>Returns whether a transaction has failed where separate operations on its keys can succeed.</summary>
+    public static bool NeedsSteps(CacheException failure) => failure
+        is { Failure: CacheFailure.OutcomeUnknown or CacheFailure.TooLarge }
+        or { Failure: CacheFailure.Busy, InnerException: CacheException { Failure: CacheFailure.OutcomeUnknown } };
+
+    public override void AddTo(Pipeline pipeline)
     {
         CacheGroup group = pipeline.Group;
 
@@ -57,6 +72,8 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
             seen |= 1UL << key.Slot;
         }
 
+        bool hasSeveralParts = Parts.Count > 1 || !IsLastStep;
+        MustBeSnapshot = hasSeveralParts && Row.Has(CommandFlags.ReadOnly) && FitsTransaction(pipeline);
         foreach (Part part in Parts)
         {
             bool isPlain = part.KeyNumbers is null && Row.Route is not DataRoute.Count;
@@ -68,12 +85,36 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     /// <remarks>A command with several steps is alone in its pipeline, so it may replace the batch.</remarks>
     protected bool TryStartNextStep(Pipeline pipeline)
     {
-        if (_nextKey == KeyCount) return false;
+        if (IsLastStep) return false;
         pipeline.Session.Closed.ThrowIfCancellationRequested();
         pipeline.ReplaceBatch();
         AddTo(pipeline);
         return true;
     }
+
+    /// <summary>Returns whether the command has several keys, and is within the limits of a transaction.</summary>
+    protected bool FitsTransaction(Pipeline pipeline) =>
+        KeyCount > 1
+        && KeyCount <= pipeline.Session.Server.Options.MaxTransactionKeys
+        && Stored.Encoded.Length <= pipeline.Group.Api.MaxResultLength;
+
+    /// <summary>Runs the parts of the current step, up to the first that fails, and returns its error.</summary>
+    protected async ValueTask<CacheException?> RunPartsAsync(Pipeline pipeline)
+    {
+        foreach (Part part in Parts)
+        {
+            await pipeline.RunUntilAsync(part.Index);
+            if (pipeline.Batch.GetError(part.Index) is { } error) return error;
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns whether the parts, which have all run, have seen one state of the cache.</summary>
+    protected bool IsSnapshot(Pipeline pipeline) => pipeline.Batch.IsSnapshot(Parts[0].Index, Parts.Count);
+
+    protected CacheKey[] GetAllKeys(Pipeline pipeline) =>
+        [.. Enumerable.Range(0, KeyCount).Select(keyNumber => GetKey(pipeline.Group, keyNumber))];
 
     private int GetPosition(int keyNumber) => 1 + (keyNumber * Row.Keys.Step);
 
@@ -107,7 +148,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
 
     private int AddOperation(Pipeline pipeline, int keyNumber) => Row.Route switch
     {
-        DataRoute.MultiGet => pipeline.Batch.AddLoad(GetKeyOfStep(keyNumber)),
+        DataRoute.MultiGet => pipeline.Batch.AddLoad(GetKeyOfStep(keyNumber), isHeld: MustBeSnapshot),
         DataRoute.Delete => pipeline.Batch.AddDelete(GetKeyOfStep(keyNumber)),
         _ => pipeline.Batch.AddSet(GetKeyOfStep(keyNumber), Stored[GetPosition(keyNumber) + 1], timeToLive: 0),
     };
@@ -115,20 +156,9 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     private int AddProcedure(Pipeline pipeline, Part part)
     {
         List<int> keyNumbers = part.KeyNumbers ?? [part.FirstKeyNumber];
-        int step = Row.Keys.Step;
-        using var command = new RespWriter();
-        command.Buffer.ExpectedLength = Stored.Encoded.Length + MaxHeaderBytes;
-        command.WriteArrayHeader(1 + (keyNumbers.Count * step));
-        command.WriteBulkString(Stored[0].Span);
-        foreach (int keyNumber in keyNumbers)
-        {
-            for (int i = 0; i < step; i++) command.WriteBulkString(Stored[GetPosition(keyNumber) + i].Span);
-        }
-
         CacheKey[] keys = [.. keyNumbers.Select(GetKeyOfStep)];
-        part.Call =
-            RespProcedure.CreateCall(Row.GetKind(Stored.Arguments), keys, command.Detach(), pipeline.Session.Protocol);
-        bool isHeld = Row.Route is DataRoute.MultiGet;
+        part.Call = OwnerCalls.CreateCall(Row, Stored, keyNumbers, keys, pipeline.Session.Protocol);
+        bool isHeld = MustBeSnapshot || Row.Route is DataRoute.MultiGet;
         return pipeline.Batch.AddCall(part.Call.ToItem(), returnsValues: false, isHeld);
     }
 

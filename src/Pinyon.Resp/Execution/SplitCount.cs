@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
@@ -6,39 +5,48 @@ using Pinyon.Resp.Keyspaces;
 namespace Pinyon.Resp.Execution;
 
 /// <summary>
-/// An MSET, DEL, UNLINK, EXISTS or TOUCH. The reply is OK or the sum of the parts' counts. If a part fails, the other
-/// parts still run, and the reply is the first error.
+/// An MSET, DEL, UNLINK, EXISTS or TOUCH. If a part of a command in steps fails, the other parts still run, and the
+/// reply is the first error.
 /// </summary>
 internal sealed class SplitCount(DataCommand row, StoredCommand stored) : SplitCommand(row, stored)
 {
-    private long _count;
-    private string? _error;
+    private AtomicWrite? _write;
+
+    public override void AddTo(Pipeline pipeline)
+    {
+        bool isAtomicWrite = Row.Route is not DataRoute.Count && FitsTransaction(pipeline);
+        if (isAtomicWrite) (_write = new AtomicWrite(pipeline, Row, Stored, GetAllKeys(pipeline))).AddToBatch();
+        else base.AddTo(pipeline);
+    }
 
     public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
-        do
+        CountReply? reply = _write is null ? null : await _write.GetReplyAsync();
+        if (reply is null && MustBeSnapshot) reply = await CountIfInDoubtAsync(pipeline);
+        if (reply is null)
         {
-            foreach (Part part in Parts) await AddOutcomeAsync(pipeline, part);
+            reply = new CountReply();
+            do
+            {
+                foreach (Part part in Parts) await AddOutcomeAsync(pipeline, part, reply);
+            }
+            while (TryStartNextStep(pipeline));
         }
-        while (TryStartNextStep(pipeline));
 
-        if (_error is not null) output.WriteError(_error);
-        else if (Row.Route is DataRoute.MultiSet) output.WriteOk();
-        else output.WriteInteger(_count);
+        reply.WriteTo(output, Row);
     }
 
-    private async ValueTask AddOutcomeAsync(Pipeline pipeline, Part part)
+    private static async ValueTask AddOutcomeAsync(Pipeline pipeline, Part part, CountReply reply)
     {
         try
         {
             ItemOutcome outcome = await pipeline.GetOutcomeAsync(part.Index);
-            if (outcome.Error is { } error) _error ??= FailureErrors.ToError(error);
-            else if (part.Call is { } call) AddReply((await pipeline.GetRepliesAsync(call, outcome)).Span);
-            else if (outcome.IsRemoved) _count++;
+            if (outcome.Error is not null || part.Call is not { } call) reply.Add(outcome);
+            else reply.Add((await pipeline.GetRepliesAsync(call, outcome)).Span);
         }
         catch (CacheException exception)
         {
-            _error ??= FailureErrors.ToError(exception);
+            reply.Add(ItemOutcome.FromError(exception));
         }
         finally
         {
@@ -46,12 +54,24 @@ internal sealed class SplitCount(DataCommand row, StoredCommand stored) : SplitC
         }
     }
 
-    private void AddReply(ReadOnlySpan<byte> reply)
+    // Returns null if the outcomes of the parts decide the reply.
+    private async ValueTask<CountReply?> CountIfInDoubtAsync(Pipeline pipeline)
     {
-        if (reply is [(byte)'-', .. var error, _, _]) _error ??= Encoding.UTF8.GetString(error);
-        if (reply is [(byte)':', .. var digits, _, _] && RespNumbers.TryParseInt64(digits, out long count))
+        if (IsLastStep && (await RunPartsAsync(pipeline) is not null || IsSnapshot(pipeline))) return null;
+
+        var reply = new CountReply();
+        try
         {
-            _count += count;
+            var read = new AtomicRead(pipeline, Row, Stored, GetAllKeys(pipeline));
+            if (await read.RunAsync(expectedBytes: 0) is not { } replies) return null;
+            foreach (ReadOnlyMemory<byte> count in replies) reply.Add(count.Span);
         }
+        catch (CacheException exception)
+        {
+            reply.Add(ItemOutcome.FromError(exception));
+        }
+
+        foreach (Part part in Parts) pipeline.Batch.Release(part.Index);
+        return reply;
     }
 }

@@ -23,15 +23,20 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
     {
         try
         {
+            // A transaction does not load, so in a database with an origin it can only follow the loads of all keys.
+            bool startsAtomically = MustBeSnapshot && !IsLastStep && !pipeline.Group.Api.Options.HasLoader;
+            if (startsAtomically && await TryWriteAtomicallyAsync(pipeline, expectedBytes: 0, output)) return;
+
             // Report a failure as the reply of the whole command while that is possible. After the array has begun,
             // an error takes the place of the key's value.
-            foreach (Part part in Parts)
+            if (await RunPartsAsync(pipeline) is { } error)
             {
-                await pipeline.RunUntilAsync(part.Index);
-                if (pipeline.Batch.GetError(part.Index) is not { } error) continue;
                 output.WriteError(FailureErrors.ToError(error));
                 return;
             }
+
+            bool isInDoubt = MustBeSnapshot && IsLastStep && !IsSnapshot(pipeline);
+            if (isInDoubt && await TryWriteAtomicallyAsync(pipeline, CountBytes(pipeline), output)) return;
 
             output.WriteArrayHeader(KeyCount);
             do
@@ -52,12 +57,65 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         }
     }
 
+    private static ReadOnlyMemory<byte> GetElements(ReadOnlyMemory<byte> array) =>
+        array[(array.Span.IndexOf((byte)'\n') + 1)..];
+
+    // Removes and returns the first of some encoded values.
+    private static ReadOnlyMemory<byte> TakeFirst(ref ReadOnlyMemory<byte> values)
+    {
+        int length = ReplyFrames.GetLength(values.Span);
+        if (length < 0) throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
+        ReadOnlyMemory<byte> first = values[..length];
+        values = values[length..];
+        return first;
+    }
+
+    private long CountBytes(Pipeline pipeline) =>
+        Parts.Select(part => pipeline.Batch[part.Index]).Sum(static each => (long)each.Value.Length + each.OmittedLength);
+
+    // Returns false, and writes nothing, if the command cannot be atomic.
+    private async ValueTask<bool> TryWriteAtomicallyAsync(Pipeline pipeline, long expectedBytes, RespWriter output)
+    {
+        if (expectedBytes > MaxAtomicBytes) return false;
+        try
+        {
+            var read = new AtomicRead(pipeline, Row, Stored, GetAllKeys(pipeline));
+            if (await read.RunAsync(expectedBytes) is not { } replies) return false;
+
+            ReadOnlyMemory<byte>[] rests = Array.ConvertAll(replies, GetElements);
+            ReadOnlyMemory<byte>[] values = Array.ConvertAll(read.Parts.CallOfKey, call => TakeFirst(ref rests[call]));
+            output.WriteArrayHeader(KeyCount);
+            for (int i = 0; i < values.Length; i++)
+            {
+                await pipeline.FlushIfFullAsync(output);
+                bool isMissing = values[i].Span is [(byte)'_', ..] or [(byte)'$', (byte)'-', ..];
+                if (isMissing && pipeline.Group.Api.Options.HasLoader) await WriteLoadedAsync(pipeline, i, output);
+                else await ValueReplies.CopyAsync(pipeline.Session, values[i], output);
+            }
+
+            return true;
+        }
+        finally
+        {
+            pipeline.Session.Memory.ShrinkToReply(length: 0);
+        }
+    }
+
+    // Answers a key that the transaction has missed. It is loaded again only if it was removed after its first read.
+    private ValueTask WriteLoadedAsync(Pipeline pipeline, int keyNumber, RespWriter output)
+    {
+        (CacheKey key, Part part) = Keys[keyNumber];
+        bool wasCached = pipeline.Batch[part.Index].IsFound && pipeline.Batch.IsSnapshot(part.Index, count: 1);
+        return ReadAndWriteAsync(pipeline, key, part, output, readsAgain: wasCached);
+    }
+
     private ValueTask WriteValueAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output) =>
         !part.IsProcedure && pipeline.Batch.TryTake(part.Index, out ReadOnlyMemory<byte>? value)
             ? ValueReplies.WriteAsync(pipeline, value, output)
-            : ReadAndWriteAsync(pipeline, key, part, output);
+            : ReadAndWriteAsync(pipeline, key, part, output, readsAgain: part.IsProcedure);
 
-    private async ValueTask ReadAndWriteAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
+    private async ValueTask ReadAndWriteAsync(
+        Pipeline pipeline, CacheKey key, Part part, RespWriter output, bool readsAgain)
     {
         ItemOutcome outcome;
         try
@@ -68,7 +126,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
                 return;
             }
 
-            outcome = await (part.IsProcedure ? pipeline.ReadOmittedAsync(key) : pipeline.GetOutcomeAsync(part.Index));
+            outcome = await (readsAgain ? pipeline.ReadOmittedAsync(key) : pipeline.GetOutcomeAsync(part.Index));
         }
         catch (CacheException exception)
         {
@@ -84,14 +142,9 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
     {
         _values ??= [];
         if (!_values.TryGetValue(part, out ReadOnlyMemory<byte> values)) values = await ReadValuesAsync(pipeline, part);
-        int length = values.IsEmpty ? -1 : ReplyFrames.GetLength(values.Span);
-        if (length < 0 && !values.IsEmpty)
-        {
-            throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
-        }
-
-        _values[part] = values[Math.Max(length, 0)..];
-        return values[..Math.Max(length, 0)];
+        ReadOnlyMemory<byte> first = values.IsEmpty ? default : TakeFirst(ref values);
+        _values[part] = values;
+        return first;
     }
 
     // Returns the elements of a procedure's reply, or nothing if they are too large.
@@ -114,7 +167,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
 
         ReadOnlyMemory<byte> reply = await pipeline.GetRepliesAsync(part.Call!, outcome);
         bool isArray = reply.Span is [(byte)'*', ..] && reply.Length <= MaxAtomicBytes;
-        return isArray ? reply[(reply.Span.IndexOf((byte)'\n') + 1)..] : default;
+        return isArray ? GetElements(reply) : default;
     }
 
     private void ReleaseValues(Pipeline pipeline)

@@ -96,11 +96,7 @@ internal readonly struct Keyspace(
             throw new ReplyMemoryException();
         }
 
-        if (addedBytes <= maxReplyLength - reply.Length) return;
-        throw new CacheException(
-            CacheFailure.TooLarge,
-            $"The values in one reply can have at most {view.MaxResultLength} bytes. Read each string with GET, and "
-                + "a collection in parts.");
+        if (addedBytes > maxReplyLength - reply.Length) throw ReplyLimit.CreateCommandError(view.MaxResultLength);
     }
 
     /// <summary>Returns the Unix time at which an entry's time to live ends, or null if it has none.</summary>

@@ -13,8 +13,6 @@ internal static class KeyspaceErrors
 
     public const string NoSuchKey = "ERR no such key";
 
-    public const string RepliesTooLarge = "ERR the command was executed, but the transaction's replies are too large";
-
     public const string OutOfMemory = "OOM command not allowed when used memory > 'maxmemory'.";
 
     public static readonly string KeyTooLong = $"ERR a key can have at most {CacheKey.MaxLength} bytes";

@@ -291,26 +291,34 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     }
 
     // Commands that write to the store can no longer be interrupted, so a call buffers its writes if long work may
-    // follow them.
+    // follow them. It also does if its replies may turn out too large, in which case it must write nothing.
     private ReadOnlyMemory<byte> RunAtOwner(
         IProcedureView view, ReadOnlySpan<byte> input, RespProtocol protocol, bool isAtomic)
     {
-        (bool copiesValues, bool followsWrite) = Inspect(input);
+        (bool copiesValues, bool followsWrite, bool writesAmongOthers) = Inspect(input);
+        bool mayOverflow = copiesValues && writesAmongOthers && MayReturnMuch(view);
         bool mayBeRefused = isAtomic && view is ProcedureContext { CanRunOutOfMemory: true };
-        bool needsBuffer = mayBeRefused || (followsWrite && MayRunLong(view, input));
+        bool needsBuffer = mayBeRefused || mayOverflow || (followsWrite && MayRunLong(view, input));
         using (BufferedView? buffer = needsBuffer ? view.CreateBuffer() : null)
         {
             if (buffer is not null)
             {
                 ReadOnlyMemory<byte> replies = Run(buffer, input, protocol, Observer, copiesValues);
+                if (mayOverflow && ReplyLimit.IsExceeded(replies.Span)) throw ReplyLimit.CreateTransactionError();
                 if (buffer.TryCommitAtOnce()) return replies;
                 if (isAtomic) throw new WriteBufferFullException();
             }
         }
 
         // If the store has refused the buffer, each command gets its own answer. The commands are known to end in time.
-        return Run(view, input, protocol, Observer, copiesValues);
+        ReadOnlyMemory<byte> result = Run(view, input, protocol, Observer, copiesValues);
+        bool endsTransaction = view is BufferedView && result.Length > view.MaxResultLength;
+        return endsTransaction ? throw ReplyLimit.CreateTransactionError() : result;
     }
+
+    // The replies before the first write stay within the caller's limit, and so do the replies after it.
+    private static bool MayReturnMuch(IProcedureView view) =>
+        view is ProcedureContext context && context.MaxCopiedBytes > context.MaxResultLength / 4;
 
     private ReadOnlyMemory<byte> Run(
         IProcedureView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer) =>
@@ -356,7 +364,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
             view.EndCommand();
             if (error is null && replies.Length <= view.MaxResultLength) continue;
             replies.Truncate(start);
-            replies.WriteError(error ?? KeyspaceErrors.RepliesTooLarge);
+            replies.WriteError(error ?? ReplyLimit.DescribeCommandError(view.MaxResultLength));
         }
 
         return replies.Detach();
@@ -382,18 +390,23 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         }
     }
 
-    // Returns whether any command copies stored values, and whether any follows a command that writes.
-    private (bool CopiesValues, bool FollowsWrite) Inspect(ReadOnlySpan<byte> rest)
+    // Returns whether any command copies stored values, whether any follows a command that writes, and whether a
+    // command that writes is one of several.
+    private (bool CopiesValues, bool FollowsWrite, bool WritesAmongOthers) Inspect(ReadOnlySpan<byte> rest)
     {
+        int count = 0;
+        bool writes = false;
         bool copiesValues = false;
         bool followsWrite = false;
         while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
         {
             copiesValues |= command.CopiesValues(arguments);
             followsWrite |= command.Has(CommandFlags.Write) && !rest.IsEmpty;
+            writes |= command.Has(CommandFlags.Write);
+            count++;
         }
 
-        return (copiesValues, followsWrite);
+        return (copiesValues, followsWrite, writes && count > 1);
     }
 
     // Returns false if the work after the first write is bounded by the length of the commands themselves.

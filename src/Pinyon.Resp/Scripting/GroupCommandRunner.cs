@@ -94,9 +94,8 @@ internal sealed class GroupCommandRunner : IDisposable
             if (!WatchProtocol.IsStep(command.Arguments)) await RunQueuedAsync(command, replies);
             else if (!await IsUnchangedAsync(command, replies)) break;
 
-            if (replies.Length <= _group.Api.MaxResultLength) continue;
-            replies.Truncate(start);
-            replies.WriteError(KeyspaceErrors.RepliesTooLarge);
+            bool fits = replies.Length <= _group.Api.MaxResultLength;
+            if (!fits || ReplyLimit.IsExceeded(replies.WrittenSpan[start..])) throw ReplyLimit.CreateTransactionError();
         }
 
         return replies.Detach();

@@ -154,6 +154,12 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     // Stores replies, and reserves their memory if the calls that returned them needed no reservation.
     private ValueTask RetainAsync(int[] indexes, ReadOnlyMemory<byte> result)
     {
+        bool writes = session.Features.GetRequired<SessionTransaction>().Coordinator.Mode is TransactionMode.Locking;
+        if (writes && (!replies.Fits(result) || ReplyLimit.IsExceeded(result.Span)))
+        {
+            throw new TransactionAbortedException(ReplyLimit.CreateTransactionError());
+        }
+
         replies.Set(indexes, result);
         session.Memory.RetainedBytes = replies.Bytes;
         return SessionTransaction.ReserveValuesAsync(session, bytes: 0);

@@ -17,13 +17,16 @@ internal sealed class QueuedReplies(int count, long maxBytes)
 
     public bool IsError(int index) => _replies[index].Span is [(byte)'-', ..];
 
+    /// <summary>Returns whether <see cref="Set"/> stores a result, instead of replacing it with errors.</summary>
+    public bool Fits(ReadOnlyMemory<byte> result) => Bytes == 0 || Bytes + result.Length <= maxBytes;
+
     /// <summary>Splits the result of a transaction into the replies of the commands at the given positions.</summary>
     /// <exception cref="CacheException">The result does not have one reply per command.</exception>
     public void Set(int[] indexes, ReadOnlyMemory<byte> result)
     {
-        if (Bytes > 0 && Bytes + result.Length > maxBytes)
+        if (!Fits(result))
         {
-            SetError(indexes, KeyspaceErrors.RepliesTooLarge);
+            SetError(indexes, ReplyLimit.DescribeCommandError(maxBytes));
             return;
         }
 

@@ -71,6 +71,9 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     /// <summary>The version of the procedure's writes, or 0 if it is read-only.</summary>
     public ulong Version { get; private set; }
 
+    /// <summary>The highest version among the keys that a read-only procedure has looked up, or 0.</summary>
+    public ulong ReadVersion { get; private set; }
+
     /// <summary>The write deadline, as a clock value.</summary>
     public ulong NotAfter { get; set; }
 
@@ -124,6 +127,7 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
         context.Kind = kind;
         context.MaxCopiedBytes = int.MaxValue;
         context.RefusedBytes = 0;
+        context.ReadVersion = 0;
         context.Sequence = null;
         context.NotAfter = ulong.MaxValue;
         context.HasReservedMemory = false;
@@ -215,8 +219,12 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     }
 
     /// <inheritdoc/>
-    public bool TryPeek(ReadOnlySpan<byte> key, out EntryMetadata entry) =>
-        TryConvert(Entries.Reader.Peek(GetKey(key).Key, out EntryAttributes attributes), attributes, out entry);
+    public bool TryPeek(ReadOnlySpan<byte> key, out EntryMetadata entry)
+    {
+        ref DeclaredKey declared = ref GetKey(key);
+        EntryHeader header = Entries.Reader.Peek(declared.Key, out EntryAttributes attributes);
+        return TryConvert(declared, header, attributes, out entry);
+    }
 
     /// <inheritdoc/>
     [SkipLocalsInit]
@@ -412,9 +420,15 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static bool TryConvert(in EntryHeader header, in EntryAttributes attributes, out EntryMetadata entry)
+    private bool TryConvert(
+        in DeclaredKey key, in EntryHeader header, in EntryAttributes attributes, out EntryMetadata entry)
     {
         bool exists = header.State is EntryState.Found;
+        if (IsReadOnly)
+        {
+            ReadVersion = Math.Max(ReadVersion, exists ? header.Version : Entries.Reader.Removals.Get(key.Key.Hash));
+        }
+
         entry = exists ? new(header.Length, header.Version, attributes) : default;
         return exists;
     }
@@ -424,7 +438,7 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     {
         Entries.Reader.ReadLocked(key.Key, Now, ref buffer, out EntryHeader header);
         key.Located = (header.VisibleVersion, header.PrefixLength);
-        return TryConvert(header, EntryAttributes.Of(header, buffer), out entry);
+        return TryConvert(key, header, EntryAttributes.Of(header, buffer), out entry);
     }
 
     private static WriteStatus Record(ref DeclaredKey key, WriteStatus status, in WriteOptions options)

@@ -155,7 +155,8 @@ internal sealed class ProcedureRunner(
                 return new PeerResult(PeerStatus.NeedsMemory) { Detail = new ProcedureSize(neededBytes) };
             }
 
-            return result.Length <= MaxResultLength ? new(PeerStatus.Executed, result) : new(PeerStatus.ResultTooLarge);
+            if (result.Length > MaxResultLength) return new PeerResult(PeerStatus.ResultTooLarge);
+            return new PeerResult(PeerStatus.Executed, result, Version: context.ReadVersion);
         }
         catch (Exception exception) when (exception is not (WriteBufferFullException or WorkInterruptedException))
         {

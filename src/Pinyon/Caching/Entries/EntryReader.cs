@@ -24,6 +24,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <summary>The locks of the group's keys.</summary>
     public KeyLockTable KeyLocks { get; } = new(time);
 
+    /// <summary>The versions of the group's missing keys.</summary>
+    public RemovalVersionTable Removals { get; } = new();
+
     /// <summary>Returns the slot that a stored key has in this group.</summary>
     public int GetSlot(ReadOnlySpan<byte> key) => SlotMapping.GetSlot(key);
 

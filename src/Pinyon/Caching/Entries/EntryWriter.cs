@@ -25,6 +25,9 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// </summary>
     public bool HasLoadedEntries { get; private set; }
 
+    /// <summary>Records the removals that leave a tombstone, or is null.</summary>
+    public RemovalVersionTable? Removals { get; init; }
+
     /// <summary>Whether the store has ever evicted an entry.</summary>
     public bool HasEvicted => store.Statistics.Evicted > 0;
 
@@ -119,6 +122,7 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// </summary>
     public WriteResult Remove(in KeySpan key, in WriteOptions options)
     {
+        if (options.ExpiresAt != 0) Removals?.Record(key.Hash, options.Version);
         WriteResult result = store.Remove(key.StoreKey, options, locks.GetTime(key.Hash));
 
         // Only a caller's delete leaves a tombstone. Other removals drop a value whose successor was not stored.

@@ -140,6 +140,7 @@ internal sealed class FrameExecutor(
         {
             result.Status = PeerStatus.NotFound;
             result.IsNotLoaded = isLoad;
+            result.Version = isLoad ? group.KeyReader.GetMissVersion(key.Hash) : 0;
             return true;
         }
 
@@ -196,6 +197,7 @@ internal sealed class FrameExecutor(
         _batchBytes += value.Length;
         _hasBatchFailed |= hasFailed;
         result.Status = run.Status;
+        result.Version = run.Version;
         result.ValueLength = value.Length;
         return true;
     }

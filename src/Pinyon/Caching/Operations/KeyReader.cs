@@ -40,6 +40,9 @@ internal sealed class KeyReader(
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool CanReadNow(ClusterView view, in KeySpan key) => view.IsServing(key.Slot) && !gate.BlocksRead(key.Hash);
 
+    /// <inheritdoc cref="RemovalVersionTable.Get"/>
+    public ulong GetMissVersion(ulong keyHash) => reader.Removals.Get(keyHash);
+
     /// <summary>Copies a key's entry without waiting, and counts the hit or miss.</summary>
     /// <remarks>
     /// Local gets, frames and requests all use this lookup. A procedure shares only the counting, because it already

@@ -82,6 +82,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
             MaxCollectionBytes = GroupStoreFactory.GetMaxCollectionBytes(memory.Bytes),
+            Removals = reader.Removals,
             Analyzer = Analyzer,
             MissingKeys = new MissingKeyStamps(plan.QueueKeys),
         };

@@ -1,6 +1,7 @@
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Values;
 using Pinyon.Views;
 
 namespace Pinyon.Operations;
@@ -170,9 +171,11 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
         PeerResult ToLoadResult(int index, LoadOutcome? outcome)
         {
-            if (outcome is not null) return PeerResultMapper.ToResult(outcome).Trim(request.Items[index].ReadOptions);
+            PeerItem item = request.Items[index];
+            if (outcome is { Status: LoadStatus.NotFound }) return CreateMiss(item);
+            if (outcome is not null) return PeerResultMapper.ToResult(outcome).Trim(item.ReadOptions);
             node.Counters.Redirects.Add(1);
-            return views.Current.CreateRedirect(request.Items[index].Key.Slot, request.Header);
+            return views.Current.CreateRedirect(item.Key.Slot, request.Header);
         }
     }
 
@@ -244,11 +247,15 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             return read with { IsNotLoaded = true, NearCacheMilliseconds = 0 };
         }
 
-        bool needsLoad = entry.IsMissing && request.Operation is PeerOperation.Load;
-        if (!needsLoad) return WithGrant(caller, item, read, isGranted);
+        bool isLoad = request.Operation is PeerOperation.Load;
+        if (!isLoad || entry.State is EntryState.Found) return WithGrant(caller, item, read, isGranted);
+        if (!entry.IsMissing) return CreateMiss(item);
         if (group.HasLoader) return null;
-        return new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true, CacheStatus = entry.CacheStatus };
+        return CreateMiss(item) with { IsNotLoaded = true, CacheStatus = entry.CacheStatus };
     }
+
+    private PeerResult CreateMiss(in PeerItem item) =>
+        new(PeerStatus.NotFound, Version: group.KeyReader.GetMissVersion(item.Key.Hash));
 
     private bool ShouldCallerRefresh(in CacheKey key) =>
         !group.HasLoader && !group.LoadLeases.IsHeld(key) && group.Origin.AllowsReload(key.Hash);

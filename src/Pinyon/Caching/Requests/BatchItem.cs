@@ -70,6 +70,9 @@ internal struct BatchItem
     /// <summary>The length of the outcome's value.</summary>
     public readonly long ResultLength => _outcomes?[_position].Result.Length ?? _result.ValueLength;
 
+    /// <summary>The version in the outcome.</summary>
+    public readonly ulong ResultVersion => _outcomes?[_position].Result.Version ?? _result.Version;
+
     /// <summary>The outcome, which is the default value if there is none.</summary>
     public readonly ItemOutcome Outcome =>
         _resultBytes is null ? _outcomes?[_position] ?? default : new(_result.ToResult(_resultBytes, _position));

@@ -7,7 +7,9 @@ namespace Pinyon.Messages;
 /// <param name="Value">The data for the caller: a value that was read, a procedure's result, or a report.</param>
 /// <param name="Flags">The entry's flags.</param>
 /// <param name="Version">
-/// The entry's current version at the owner, or the version assigned to the write; zero if there is none.
+/// The entry's current version at the owner, or the version assigned to the write; zero if there is none. A load that
+/// finds nothing has at least the version of the key's last delete, and a read-only procedure has the highest version
+/// among the keys that it has looked up.
 /// </param>
 /// <param name="TimeToLive">
 /// The entry's remaining time to live in milliseconds, or zero if the entry does not expire.

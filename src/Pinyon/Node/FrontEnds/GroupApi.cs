@@ -96,6 +96,7 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     public OrderedBatch CreateBatch(int capacity, long maxValueBytes, bool holdsMisses) =>
         new(router, capacity, maxValueBytes, PeerResult.MaxInlineValueLength)
         {
+            Clock = node.Clock,
             HoldsMisses = holdsMisses,
             IsSequential = Local.HasSingleOwner,
         };

@@ -30,6 +30,14 @@ internal sealed class OrderedBatch(
     /// <summary>Whether the order of the operations can matter, which it does not among ordinary reads.</summary>
     private bool _hasOrder;
 
+    /// <summary>The functions of the operations from <see cref="AddTransaction"/>, by index.</summary>
+    private Dictionary<int, Func<Task<ItemOutcome>>>? _transactions;
+
+    private bool _hasHeldReads;
+
+    /// <summary>The node's clock. Only a batch with held reads needs it.</summary>
+    public HybridClock? Clock { get; init; }
+
     /// <summary>Whether a read that misses is held, so that the caller can wait for a value and read again.</summary>
     public bool HoldsMisses { get; init; }
 
@@ -59,7 +67,7 @@ internal sealed class OrderedBatch(
     {
         int sentAs = Operations[index].SentAs;
         value = null;
-        if (!Operations[sentAs].IsFinished || !_items[sentAs].TryGetValue(out value)) return false;
+        if (!Operations[sentAs].HasResult || !_items[sentAs].TryGetValue(out value)) return false;
         Release(index);
         return true;
     }
@@ -67,8 +75,27 @@ internal sealed class OrderedBatch(
     /// <summary>Returns whether <see cref="GetOutcomeAsync"/> repeats an operation that has run.</summary>
     public bool NeedsRepeat(int index) => !Operations[index].IsWrite && Operations[index].FitsOutsideBatch;
 
+    /// <summary>Returns whether consecutive held reads have their whole results, and these are a snapshot.</summary>
+    /// <param name="first">The index of the first read. All reads must have run, and none may have been released.</param>
+    /// <param name="count">The number of reads.</param>
+    public bool IsSnapshot(int first, int count)
+    {
+        var check = new SnapshotCheck();
+        for (int i = first; i < first + count; i++)
+        {
+            ref OrderedOperation read = ref Operations[i];
+            Invariant.Assert(read.StartedAt != 0, "Only held reads that have been sent are checked.");
+            if (!read.HasResult || (read.Procedure is not null && !_items[i].TryGetValue(out _))) return false;
+            check.Add(read.StartedAt, _items[i].ResultVersion);
+        }
+
+        return check.IsSnapshot;
+    }
+
     /// <summary>Appends a read that loads a missing key, and returns its index.</summary>
-    public int AddLoad(in CacheKey key) => Add(PeerOperation.Load, key);
+    /// <param name="key">The key.</param>
+    /// <param name="isHeld">Whether the key stays blocked in any case, so that the caller can use it again.</param>
+    public int AddLoad(in CacheKey key, bool isHeld = false) => Hold(Add(PeerOperation.Load, key), isHeld);
 
     /// <summary>Appends a plain set, with a time to live in milliseconds or 0, and returns its index.</summary>
     public int AddSet(in CacheKey key, ReadOnlyMemory<byte> value, long timeToLive)
@@ -86,10 +113,18 @@ internal sealed class OrderedBatch(
     /// <param name="call">An item with a <see cref="PeerItem.Procedure"/>.</param>
     /// <param name="returnsValues">Whether the result can be large although the procedure writes.</param>
     /// <param name="isHeld">Whether the keys stay blocked in any case, so that the caller can use them again.</param>
-    public int AddCall(in PeerItem call, bool returnsValues, bool isHeld = false)
+    public int AddCall(in PeerItem call, bool returnsValues, bool isHeld = false) =>
+        Hold(Add(call.Procedure!.Kind.ToOperation(), call, returnsValues), isHeld);
+
+    /// <summary>Appends a held write that the caller carries out itself, and returns its index.</summary>
+    /// <param name="keys">The keys that the write uses.</param>
+    /// <param name="run">Starts the write as a part of a round, concurrently with the operations on other keys.</param>
+    public int AddTransaction(CacheKey[] keys, Func<Task<ItemOutcome>> run)
     {
-        int index = Add(call.Procedure!.Kind.ToOperation(), call, returnsValues);
-        Operations[index].IsAlwaysHeld = isHeld;
+        var call = new PeerProcedure(Name: "", keys) { Kind = ProcedureKind.PlainWrite };
+        int index = AddCall(call.ToItem(argument: default), returnsValues: false, isHeld: true);
+        Operations[index].Kind = PeerOperation.ControlTransaction; // gives the transactions a lane of their own
+        (_transactions ??= [])[index] = run;
         return index;
     }
 
@@ -166,6 +201,13 @@ internal sealed class OrderedBatch(
         return index;
     }
 
+    private int Hold(int index, bool isHeld)
+    {
+        Operations[index].IsAlwaysHeld = isHeld;
+        _hasHeldReads |= isHeld && !Operations[index].IsWrite;
+        return index;
+    }
+
     private bool NeedsRound(int index) => Operations[Operations[index].SentAs].CanSend(_budget);
 
     private async ValueTask RunRoundsUntilAsync(int index, CancellationToken cancellationToken)
@@ -184,7 +226,17 @@ internal sealed class OrderedBatch(
     {
         Span<OrderedOperation> operations = Operations;
         while (_firstUnfinished < operations.Length && operations[_firstUnfinished].IsFinished) _firstUnfinished++;
-        return new OrderedBatchPlanner(operations, _items, _budget, IsSequential).Plan(_firstUnfinished, _hasOrder);
+        List<Lane> round =
+            new OrderedBatchPlanner(operations, _items, _budget, IsSequential).Plan(_firstUnfinished, _hasOrder);
+        if (!_hasHeldReads) return round;
+
+        ulong now = Clock!.Next();
+        foreach (Lane lane in round)
+        {
+            foreach (int index in lane.Indexes) operations[index].StartedAt = now;
+        }
+
+        return round;
     }
 
     private async ValueTask RunRoundAsync(List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
@@ -218,10 +270,16 @@ internal sealed class OrderedBatch(
         }
     }
 
-    private ValueTask<ForwardResult> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken) =>
-        lane.Operation.Has(OperationTraits.EndsWithClient) && Disconnected.CanBeCanceled
+    private ValueTask<ForwardResult> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (lane.Operation is PeerOperation.ControlTransaction) return RunTransactionsAsync(lane);
+        return lane.Operation.Has(OperationTraits.EndsWithClient) && Disconnected.CanBeCanceled
             ? SendWhileConnectedAsync(lane, deadline)
             : router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, cancellationToken);
+    }
+
+    private async ValueTask<ForwardResult> RunTransactionsAsync(Lane lane) =>
+        new(await Task.WhenAll(lane.Indexes.Select(index => _transactions![index]())));
 
     private async ValueTask<ForwardResult> SendWhileConnectedAsync(Lane lane, Deadline deadline)
     {

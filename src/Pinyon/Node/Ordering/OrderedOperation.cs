@@ -17,6 +17,9 @@ internal struct OrderedOperation
     public PeerProcedure? Procedure;
     public OperationState State;
 
+    /// <summary>The <see cref="SnapshotCheck"/>'s start of a held read: a version from before it was last sent.</summary>
+    public ulong StartedAt;
+
     /// <summary>Whether the caller wants the keys to stay blocked after the operation has succeeded.</summary>
     public bool IsAlwaysHeld;
     public bool IsWrite;
@@ -38,6 +41,9 @@ internal struct OrderedOperation
 
     public readonly bool IsFinished => State is OperationState.Finished;
 
+    /// <summary>Whether the operation has its whole result, and at most waits for the caller to release it.</summary>
+    public readonly bool HasResult => IsFinished || (IsAlwaysHeld && State is OperationState.Held && OmittedLength == 0);
+
     /// <summary>Whether a value was omitted only because of the batch's limits, and not the item's own.</summary>
     public readonly bool FitsOutsideBatch =>
         OmittedLength > 0 && OmittedLength <= (Procedure?.MaxCopiedBytes ?? int.MaxValue);
@@ -56,7 +62,7 @@ internal struct OrderedOperation
         // The caller may continue a procedure that found its keys locked, and later operations must not overtake it.
         ItemOutcome outcome = item.Outcome;
         if (outcome.IsLocked && Procedure is not null) return OperationState.Held;
-        if (outcome.Error is not null) return OperationState.Finished;
+        if (outcome.Error is not null) return IsAlwaysHeld ? OperationState.Held : OperationState.Finished;
         if (OmittedLength > 0) return State is OperationState.Waiting ? OperationState.Omitted : OperationState.Held;
         return GetNextState(outcome.Result.Status, holdsMisses);
     }
@@ -65,7 +71,7 @@ internal struct OrderedOperation
     {
         PeerStatus.SeveralOwners or PeerStatus.NeedsTransaction or PeerStatus.NoSuchProcedure or PeerStatus.NeedsMemory
             => OperationState.Held,
-        PeerStatus.NotFound => holdsMisses && !IsWrite ? OperationState.Held : OperationState.Finished,
+        PeerStatus.NotFound when holdsMisses && !IsWrite => OperationState.Held,
         _ => IsAlwaysHeld ? OperationState.Held : OperationState.Finished,
     };
 }
