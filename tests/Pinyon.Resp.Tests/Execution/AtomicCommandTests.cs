@@ -49,6 +49,7 @@ public sealed class AtomicCommandTests
     [Theory]
     [InlineData(100_000, 0)]
     [InlineData(1, 1_500)]
+    [Trait("Tier", "integration")]
     public void MGET_of_large_values_or_many_keys_sees_no_part_of_a_write(int length, int otherKeys) =>
         RunSlow(async cluster =>
         {
@@ -111,7 +112,8 @@ public sealed class AtomicCommandTests
     {
         VirtualNode embedded = await cluster.Virtual.AddAsync();
         DelayAll(cluster);
-        string[] keys = [cluster.KeyOwnedBy(0), CreateKeys(100).First(key => cluster.Virtual.GetOwner(key) == embedded)];
+        string embeddedKey = CreateKeys(100).First(key => cluster.Virtual.GetOwner(key) == embedded);
+        string[] keys = [cluster.KeyOwnedBy(0), embeddedKey];
         await ForEachOffsetAsync(async offset =>
         {
             await cluster.Connect().ExpectAsync(Fill("MSET @a 1 @b 1 => OK", keys));
@@ -166,6 +168,7 @@ public sealed class AtomicCommandTests
     [InlineData("MSET @a 2 @b 2", "[2, 2]", true)]
     [InlineData("DEL @a @b", "[(nil), (nil)]", false)]
     [InlineData("DEL @a @b", "[(nil), (nil)]", true)]
+    [Trait("Tier", "integration")]
     public void A_write_succeeds_whenever_an_owner_fails(string write, string result, bool freezes)
     {
         foreach ((int firstOwner, int failsAt) in new[] { (1, 0), (1, 1), (1, 3), (1, 5), (1, 7), (2, 0), (2, 1) })
@@ -190,6 +193,7 @@ public sealed class AtomicCommandTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Commands_beyond_the_limit_of_a_transaction_run_in_steps() => RespCluster.Run(
         3,
         async cluster =>

@@ -63,6 +63,8 @@ internal sealed class SerializabilityChecker(int seed)
     {
         RespReply balances = await ExecAsync(send, AllAccounts.Select(account => $"GET account{account}"));
         balances.Items.Sum(static balance => balance.Integer).ShouldBe(0, "the sum of all balances");
+        balances = (await send($"MGET {string.Join(' ', AllAccounts.Select(account => $"account{account}"))}"))[0];
+        balances.Items.Sum(static balance => balance.Integer).ShouldBe(0, "the sum of the balances in an MGET");
         RespReply sizes = await ExecAsync(send, "SCARD set0", "SCARD set1", "SCARD set2");
         sizes.Items.Sum(static size => size.Integer).ShouldBe(Members, "the members of all sets");
         (await send("SUNION set0 set1 set2"))[0].Items.Count.ShouldBe(Members, "the union of all sets");
@@ -73,6 +75,14 @@ internal sealed class SerializabilityChecker(int seed)
     {
         long first = (await send($"GET pair{random.Next(3)}"))[0].Integer;
         (await send($"GET pair{random.Next(3)}"))[0].Integer.ShouldBeGreaterThanOrEqualTo(first, "a later read");
+    }
+
+    // Three keys that are only written together are always equal.
+    private static async Task WriteAndReadTripleAsync(SendCommands send, int value)
+    {
+        await send(value % 3 == 0 ? "DEL all0 all1 all2" : $"MSET all0 {value} all1 {value} all2 {value}");
+        (await send("MGET all0 all1 all2"))[0].Items.DistinctBy(static item => item.Raw).Count().ShouldBe(1, "values");
+        (await send("EXISTS all0 all1 all2"))[0].Integer.ShouldBeOneOf(0, 3);
     }
 
     private static void ThrowIfCyclic(List<string[]> orders)
@@ -89,13 +99,14 @@ internal sealed class SerializabilityChecker(int seed)
         predecessorCounts.Count(static each => each.Value > 0).ShouldBe(0, "transfers that have no serial order");
     }
 
-    private Task StepAsync(SendCommands send, int client, int step, Random random) => random.Next(12) switch
+    private Task StepAsync(SendCommands send, int client, int step, Random random) => random.Next(14) switch
     {
         0 => AuditAsync(send),
         1 => ExecAsync(send, "INCR pair0", "INCR pair1", "INCR pair2"),
         2 or 3 => ReadPairAsync(send, random),
         4 => send($"SMOVE set{random.Next(3)} set{random.Next(3)} {random.Next(Members)}"),
         5 or 6 => CountAsync(send, collectsInto: client == 0 ? $"batch{step}" : null),
+        7 or 8 => WriteAndReadTripleAsync(send, random.Next()),
         _ => TransferAsync(send, client, step, random),
     };
 
