@@ -70,8 +70,9 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         return first;
     }
 
-    private long CountBytes(Pipeline pipeline) =>
-        Parts.Select(part => pipeline.Batch[part.Index]).Sum(static each => (long)each.Value.Length + each.OmittedLength);
+    private long CountBytes(Pipeline pipeline) => Parts
+        .Select(part => pipeline.Batch[part.Index])
+        .Sum(static each => (long)each.Value.Length + each.OmittedLength);
 
     // Returns false, and writes nothing, if the command cannot be atomic.
     private async ValueTask<bool> TryWriteAtomicallyAsync(Pipeline pipeline, long expectedBytes, RespWriter output)

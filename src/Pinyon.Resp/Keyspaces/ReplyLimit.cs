@@ -21,7 +21,7 @@ internal static class ReplyLimit
 
     /// <summary>Returns the error of a transaction that is discarded because of its replies.</summary>
     public static CacheException CreateTransactionError() => new(
-        CacheFailure.TooLarge, "The transaction's replies are too large. Nothing was written. Read fewer values in it.");
+        CacheFailure.TooLarge, "The transaction's replies are too large. Nothing was written. Read fewer values.");
 
     /// <summary>Returns whether one of some concatenated replies is <see cref="CreateCommandError"/>.</summary>
     public static bool IsExceeded(ReadOnlySpan<byte> replies)

@@ -80,7 +80,8 @@ public sealed class AtomicCommandTests
                 TestClient reader = cluster.Connect();
                 for (int i = 0; i < 20; i++) await reader.CallAsync("GET", keys[0]);
 
-                string seen = await RaceAsync(cluster, keys, offset, (0, "MGET @a @b"), (1, "MSET @a 2 @b 2"));
+                // The GETEX delays the read of its key by a round trip.
+                string seen = await RaceAsync(cluster, keys, offset, (0, "GETEX @b|MGET @a @b"), (1, "MSET @a 2 @b 2"));
 
                 seen.ShouldBeOneOf("[1, 1]", "[2, 2]");
             });

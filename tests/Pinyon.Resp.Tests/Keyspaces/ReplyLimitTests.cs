@@ -57,7 +57,7 @@ public sealed class ReplyLimitTests
     public void MGET_of_very_many_keys_allocates_little_until_it_has_reserved_memory() =>
         Run(GroupPlacement.Sharded, nodes: 1, async cluster =>
         {
-            string[] keys = [.. Enumerable.Range(0, cluster.Options.MaxArguments - 1).Select(static number => $"key{number}")];
+            string[] keys = Execution.ExecutionCluster.CreateKeys(cluster.Options.MaxArguments - 1);
             byte[] command = TestClient.Encode(["MGET", .. keys]);
             TestClient rival = cluster.Connect();
             await rival.Session.Memory.ReserveKeysAsync(int.MaxValue);

@@ -76,7 +76,7 @@ internal sealed class OrderedBatch(
     public bool NeedsRepeat(int index) => !Operations[index].IsWrite && Operations[index].FitsOutsideBatch;
 
     /// <summary>Returns whether consecutive held reads have their whole results, and these are a snapshot.</summary>
-    /// <param name="first">The index of the first read. All reads must have run, and none may have been released.</param>
+    /// <param name="first">The index of the first read. All reads must have run, and still be held.</param>
     /// <param name="count">The number of reads.</param>
     public bool IsSnapshot(int first, int count)
     {

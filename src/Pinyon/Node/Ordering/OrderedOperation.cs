@@ -17,7 +17,7 @@ internal struct OrderedOperation
     public PeerProcedure? Procedure;
     public OperationState State;
 
-    /// <summary>The <see cref="SnapshotCheck"/>'s start of a held read: a version from before it was last sent.</summary>
+    /// <summary>A version from before a held read was last sent. See <see cref="SnapshotCheck"/>.</summary>
     public ulong StartedAt;
 
     /// <summary>Whether the caller wants the keys to stay blocked after the operation has succeeded.</summary>
@@ -42,7 +42,8 @@ internal struct OrderedOperation
     public readonly bool IsFinished => State is OperationState.Finished;
 
     /// <summary>Whether the operation has its whole result, and at most waits for the caller to release it.</summary>
-    public readonly bool HasResult => IsFinished || (IsAlwaysHeld && State is OperationState.Held && OmittedLength == 0);
+    public readonly bool HasResult =>
+        IsFinished || (IsAlwaysHeld && State is OperationState.Held && OmittedLength == 0);
 
     /// <summary>Whether a value was omitted only because of the batch's limits, and not the item's own.</summary>
     public readonly bool FitsOutsideBatch =>
