@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Messages;
 using Pinyon.Ordering;
+using Pinyon.Placement;
 using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.TestKit;
@@ -155,6 +156,42 @@ public sealed class SharedFrameTests
             _received.Count(each => each.Request.Operation is PeerOperation.Replicate).ShouldBe(2);
             delayed.ShouldAllBe(write => !write.IsCompleted);
             await Task.WhenAll(delayed);
+        },
+        group => group.ReplicaCount = 1);
+
+    [Fact]
+    public void Replicated_procedures_share_a_frame_and_one_request_to_their_replica() => Run(
+        async () =>
+        {
+            CacheKey[] keys = [.. Enumerable.Range(0, 20).Select(_ => NextKey("write", replica: 4))];
+
+            await Task.WhenAll(keys.Select(key => CallAsync(Callers[0], key, $"{key}")));
+
+            FrameCount.ShouldBe(1);
+            _received.Count(each => each.Request.Operation is PeerOperation.Replicate).ShouldBe(1);
+            _nodes[4].GetGroup("g").Statistics.Entries.ShouldBe(keys.Length);
+        },
+        group => group.ReplicaCount = 1);
+
+    [Fact]
+    public void A_replicated_change_of_a_large_value_does_not_delay_the_other_callers() => Run(
+        async () =>
+        {
+            CacheKey large = NextKey("write", replica: 4);
+            CacheKey small = NextKey("write", replica: 4);
+
+            // The replica drops the value, so the change cannot be replicated as a patch.
+            await _nodes[2].GetGroup("g").SetAsync(large, new CacheValue(new byte[2 << 20]));
+            _nodes[4].GetLocalGroup("g").Watermarks.RaiseSlots(SlotSet.Of([large.Slot]), _nodes[4].Context.Clock.Now);
+            Task delayed = CallAsync(Callers[0], large, $"{large}");
+            TimeSpan start = _time.Elapsed;
+
+            await CallAsync(Callers[0], small, $"{small}");
+
+            (_time.Elapsed - start).TotalMilliseconds.ShouldBeLessThan(3 * RoundTripMilliseconds);
+            delayed.IsCompleted.ShouldBeFalse();
+            FrameCount.ShouldBe(1);
+            await delayed;
         },
         group => group.ReplicaCount = 1);
 
@@ -411,6 +448,7 @@ public sealed class SharedFrameTests
             string argument = Encoding.ASCII.GetString(input.Span);
             if (argument.EndsWith("long", StringComparison.Ordinal)) view.Meter.Add(2 * WorkMeter.SliceCost);
             if (argument is "slow") _time.Advance(TimeSpan.FromMilliseconds(2));
+            if (argument.StartsWith("write", StringComparison.Ordinal)) view.WriteRange(input.Span, 0, "nut"u8);
             _calls.Add(argument);
             return argument is "failing" ? throw new InvalidOperationException(argument) : default;
         });

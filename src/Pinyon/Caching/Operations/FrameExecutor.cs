@@ -162,8 +162,8 @@ internal sealed class FrameExecutor(
             new KeyWrite(request.Operation, item, key, frame.Value, frame.Item.TimeToLive) { Request = request };
         if (group.Replicas.AwaitsOnlyReplicas(key.Slot))
         {
-            write.Sequence = _sequence ??= WriteSequence.Begin(group.NearCache, group.Replicas, views);
-            if (!_sequence.TryExtend(item.Key)) return false;
+            write.Sequence = Admit(item.Key);
+            if (write.Sequence is null) return false;
         }
 
         group.KeyWriter.Apply(ref write);
@@ -171,6 +171,13 @@ internal sealed class FrameExecutor(
         result.Version = write.Version;
         return write.Status is not (PeerStatus.NeedsSequence or PeerStatus.Locked or PeerStatus.Moved
             or PeerStatus.TryAgain or PeerStatus.DeadlineExceeded);
+    }
+
+    // Returns the sequence that the frame's replicated writes share, or null if the key would have to wait.
+    private WriteSequence? Admit(in CacheKey key)
+    {
+        _sequence ??= WriteSequence.Begin(group.NearCache, group.Replicas, views);
+        return _sequence.TryExtend(key) ? _sequence : null;
     }
 
     private bool TryRunProcedure(in SharedFrame frame, in KeySpan key, ref FrameResult result)
@@ -187,7 +194,15 @@ internal sealed class FrameExecutor(
         bool isRead = call.Kind is ProcedureKind.ReadOnly;
         bool mayOverflow = isRead && call.MaxCopiedBytes > FreeBytes;
         if (mayOverflow) item = item with { Detail = call with { MaxCopiedBytes = FreeBytes } };
-        PeerResult run = isRead ? group.Atomic.Read(request, item) : group.Atomic.Write(request, item, null);
+        WriteSequence? sequence = null;
+        if (!isRead && group.Replicas.AwaitsOnlyReplicas(key.Slot))
+        {
+            // A small item can change a large value, whose transfer would delay the whole frame.
+            sequence = group.Replicas.MayNeedTransfer(item.Key) ? null : Admit(item.Key);
+            if (sequence is null) return false;
+        }
+
+        PeerResult run = isRead ? group.Atomic.Read(request, item) : group.Atomic.Write(request, item, sequence);
         bool hasFailed = run.Status is PeerStatus.ProcedureFailed or PeerStatus.ResultTooLarge;
         if (run.Status is not PeerStatus.Executed && !hasFailed) return false;
         if (isRead && run.Value.Length > FreeBytes) return false;

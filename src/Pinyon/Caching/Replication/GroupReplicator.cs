@@ -110,6 +110,9 @@ internal sealed class GroupReplicator(
     /// <summary>Returns whether a write to a slot must wait for replicas, and not also for a migration.</summary>
     public bool AwaitsOnlyReplicas(int slot) => CountAwaited(slot) is > 0 and int count && count <= AwaitedCount;
 
+    /// <summary>Returns whether replicating a change of a key can take a transfer of its own.</summary>
+    public bool MayNeedTransfer(in CacheKey key) => entries.IsLarge(key);
+
     /// <summary>Returns the time until which a write that starts now waits for its replicas.</summary>
     public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
 

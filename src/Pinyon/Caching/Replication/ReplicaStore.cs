@@ -61,6 +61,9 @@ internal sealed class ReplicaStore(
     /// <summary>Returns whether a key's entry is a collection.</summary>
     public bool IsCollection(in CacheKey key) => reader.Peek(key).Type is not EntryType.String;
 
+    /// <summary>Returns whether a key's value is so large that it is streamed in a request of its own.</summary>
+    public bool IsLarge(in CacheKey key) => reader.GetLength(key) > PeerResult.MaxInlineValueLength;
+
     /// <summary>Returns whether a replicated entry is outside the group's eviction scope.</summary>
     public bool IsUnevictable(in PeerItem item) => !writer.IsEvictable(item.TimeToLive, item.TimeToIdle);
 

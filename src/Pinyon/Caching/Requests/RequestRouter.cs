@@ -332,7 +332,6 @@ internal sealed class RequestRouter(
         // A frame gains nothing for a lone item. A request that is logged or recorded needs a header of its own.
         if (itemCount == 1 && !OpenFrameTable.IsShared) return false;
         if (!Local.IsOpen || node.RequestLog.IsEnabled || NodeMeter.IsRequestRecorded) return false;
-        if (operation.Has(OperationTraits.ChangesLargeValues)) return LocalGroup.Replicas.AwaitedCount == 0;
         return SharedFrame.Supports(operation);
     }
 

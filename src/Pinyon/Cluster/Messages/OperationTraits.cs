@@ -59,7 +59,4 @@ internal enum OperationTraits
 
     /// <summary>The request log omits the operation, because its items name no caller's key or are periodic.</summary>
     NotLogged = 1 << 12,
-
-    /// <summary>A small item can change a large value, whose replication would delay a whole shared frame.</summary>
-    ChangesLargeValues = 1 << 13,
 }

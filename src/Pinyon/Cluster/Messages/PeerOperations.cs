@@ -134,10 +134,10 @@ internal static class PeerOperations
             MaxKeyLength = 0,
         },
         DefineProcedure(PeerOperation.ReadProcedure, Reads | EndsWithClient, []),
-        DefineProcedure(PeerOperation.WriteProcedure, Writes | ChangesLargeValues, Refusals),
+        DefineProcedure(PeerOperation.WriteProcedure, Writes, Refusals),
         DefineProcedure(
             PeerOperation.UpdateProcedure,
-            Writes | ChangesLargeValues | NotRepeatable,
+            Writes | NotRepeatable,
             [Conflict, SlotMigrating, .. NoSpace, .. Refusals]),
         new(PeerOperation.CountSubscribers, Broadcast, [Ok]) { Detail = typeof(ChannelScope) },
         new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Ok, TooLarge, Busy])
