@@ -13,8 +13,8 @@ namespace Pinyon.Resp.Execution;
 /// distributed transaction. Either is one operation of the pipeline's batch, which orders it among the other commands.
 /// </summary>
 /// <remarks>
-/// The command remains a plain write. If an owner fails during the transaction, or has too little memory for it, the
-/// keys are written one by one, which survives a failover.
+/// The command remains a plain write. If an owner fails during the transaction, or the command exceeds an owner's whole
+/// memory for transactions, the keys are written one by one, which survives a failover.
 /// </remarks>
 internal sealed class AtomicWrite(Pipeline pipeline, DataCommand row, StoredCommand command, CacheKey[] keys)
 {
@@ -47,8 +47,11 @@ internal sealed class AtomicWrite(Pipeline pipeline, DataCommand row, StoredComm
         }
         catch (CacheException failure) when (SplitCommand.NeedsSteps(failure))
         {
-            // The owners that have committed would now count none of their keys.
+            // The error of a repeat can say that nothing was applied, although the first attempt was.
             CountReply repeated = await WriteOneByOneAsync();
+            if (repeated.Error is not null && failure.Failure is CacheFailure.OutcomeUnknown) throw;
+
+            // The owners that have committed would now count none of their keys.
             return repeated.Error is null ? _prepared ?? repeated : repeated;
         }
         finally

@@ -194,6 +194,46 @@ public sealed class AtomicCommandTests
     }
 
     [Fact]
+    public void MSET_stores_its_values_although_the_old_ones_are_removed_meanwhile() => RunSlow(async cluster =>
+    {
+        string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1)];
+        CacheGroup group = cluster.Virtual.Nodes[2].GetGroup();
+        await ForEachOffsetAsync(async offset =>
+        {
+            foreach (string key in keys) await group.SetAsync(key, new CacheValue("1"u8.ToArray()) { Tags = ["old"] });
+
+            Task<string> write = SendLaterAsync(cluster, offset, 0, Fill("MSET @a 2 @b 2", keys));
+            await cluster.Virtual.AdvanceAsync(Math.Max(-offset, 0) * Delay / 2);
+            await group.RemoveByTagAsync("old");
+
+            (await write).ShouldBe("OK");
+            await cluster.Connect().ExpectAsync(Fill("MGET @a @b => [2, 2]", keys));
+        });
+    });
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void A_write_whose_node_is_cut_off_during_the_commit_reports_an_unknown_outcome()
+    {
+        foreach (int cutAt in new[] { 1, 3, 5, 7 })
+        {
+            RunSlow(async cluster =>
+            {
+                string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1), cluster.KeyOwnedBy(2)];
+                Task<string> reply = cluster.Connect().CallAsync("MSET", keys[0], 2, keys[1], 2, keys[2], 2);
+                await cluster.Virtual.AdvanceAsync(cutAt * Delay);
+
+                cluster.Virtual.Partition(cluster.Virtual.Nodes[0]);
+                bool isSafeToRepeat = (await reply).Split(' ')[0] is "-LOADING" or "-TRYAGAIN";
+                await cluster.Virtual.HealAsync();
+
+                string count = await cluster.Connect(1).CallAsync(["EXISTS", .. keys]);
+                (isSafeToRepeat && count != ":0").ShouldBeFalse($"{await reply} after {cutAt} delays");
+            });
+        }
+    }
+
+    [Fact]
     [Trait("Tier", "integration")]
     public void Commands_beyond_the_limit_of_a_transaction_run_in_steps() => RespCluster.Run(
         3,

@@ -97,6 +97,21 @@ public sealed class CutOffTests
         }, minMembers);
 
     [Theory]
+    [InlineData(1, "")]
+    [InlineData(2, "a")]
+    public void Links_that_fail_long_after_each_other_cut_off_a_node_below_its_minimum(int minMembers, string cutOff) =>
+        Run("abc", async cluster =>
+        {
+            await CutAsync(cluster, "a", "b");
+            cluster.SetAt('a', "ac");
+            await cluster.PassAsync(60_000);
+
+            await CutAsync(cluster, "a", "c");
+
+            ListCutOff(cluster, "abc").ShouldBe(cutOff);
+        }, minMembers);
+
+    [Theory]
     [InlineData("exit")]
     [InlineData("join")]
     public void The_phase_ends_when_members_exit_or_join(string change) => Run("abc", async cluster =>

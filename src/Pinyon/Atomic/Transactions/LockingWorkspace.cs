@@ -21,6 +21,9 @@ internal sealed class LockingWorkspace : TransactionWorkspace
     private readonly List<WriteSequence> _sequences = [];
     private StoreReservation _reservation;
 
+    /// <summary>Whether the writes may depend on stored entries, as opposed to plain sets and deletes.</summary>
+    private bool _isUpdate;
+
     public LockingWorkspace(TransactionTicket ticket, ProcedureRunner runner, ViewPublisher views, NodeContext node)
         : base(ticket, runner, views, node)
     {
@@ -65,6 +68,7 @@ internal sealed class LockingWorkspace : TransactionWorkspace
         ParticipantCall call, PeerItem item, CancellationToken abort)
     {
         CacheKey[] keys = item.Procedure!.Keys;
+        _isUpdate |= item.Procedure.Kind is ProcedureKind.Update;
         Func<ProcedureContext, PeerResult> step = store => Invoke(item, store);
         PeerResult result;
         do
@@ -132,7 +136,8 @@ internal sealed class LockingWorkspace : TransactionWorkspace
         // An eviction or a removal by tag since the call counts as a later delete, so that no old data returns.
         foreach (BufferedWrite write in _buffer.Writes)
         {
-            if (write.Stored is not null && !store.TryPeek(write.Key.Bytes.Span, out _)) write.Entry = null;
+            bool mayHaveOldData = _isUpdate && write.Stored is not null;
+            if (mayHaveOldData && !store.TryPeek(write.Key.Bytes.Span, out _)) write.Entry = null;
         }
 
         _reservation.Release();

@@ -10,7 +10,8 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
 {
     // The member list cannot be the base of a majority, because discovery soon removes silent members on both sides of
     // a cut. The base is instead the number of members that this node has last reached together, less those that have
-    // left or exited. Exactly half is enough to serve, so that the survivor of two nodes does.
+    // left or exited. Exactly half is enough to serve, so that the survivor of two nodes does. A long silence counts only
+    // below the minimum, where it keeps a node from serving alone after its links have failed one by one.
     //
     //   Connected ──► CutOff ──► CatchingUp ──► Connected
     //             1          2              3
@@ -56,9 +57,9 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
     private bool HasMinimum => ReachedCount >= minMembers;
 
     // A member that has joined in place of a silent one does not make the cluster larger.
-    private int ClusterSize => _silent.Count == 0
-        ? ReachedCount
-        : Math.Min(ReachedCount + _silent.Count, _silent.Values.Max(each => each.Size));
+    private int ClusterSize => _silent.Values.Where(each => !each.IsLong || !HasMinimum).ToList() is [_, ..] counted
+        ? Math.Min(ReachedCount + counted.Count, counted.Max(each => each.Size))
+        : ReachedCount;
 
     /// <summary>Returns whether <see cref="Update"/> is due although no member has changed.</summary>
     public bool IsDue(long now) => now >= _deadline && (_stage is Stage.CatchingUp || (IsCutOff && HasMinimum));
@@ -104,8 +105,9 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
         foreach (string name in _reached.Where(name => !reached.Contains(name))) _silent[name] = new(now, ReachedCount);
         foreach ((string name, Silence silence) in _silent)
         {
-            bool isForgotten = !IsCutOff && now - silence.Since >= Timeout.TotalMilliseconds;
-            if (isForgotten || reached.Contains(name)) _silent.Remove(name);
+            silence.IsLong |= !IsCutOff && now - silence.Since >= Timeout.TotalMilliseconds;
+            bool isReplaced = 1 + reached.Count >= silence.Size;
+            if (reached.Contains(name) || (silence.IsLong && (isReplaced || minMembers <= 1))) _silent.Remove(name);
         }
 
         _reached = reached;
@@ -115,5 +117,9 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
         (_stage, _deadline) = (stage, now + (long)duration.TotalMilliseconds);
 
     /// <summary>When a member fell silent, and how many members this node reached together with it.</summary>
-    private sealed record Silence(long Since, int Size);
+    private sealed record Silence(long Since, int Size)
+    {
+        /// <summary>Whether the silence has outlasted the <see cref="Timeout"/> while this node served.</summary>
+        public bool IsLong { get; set; }
+    }
 }

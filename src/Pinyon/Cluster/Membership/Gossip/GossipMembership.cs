@@ -368,7 +368,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
             // errors, such as a rejected certificate, explain more.
             if (_sendFailure is null or SocketException or OperationCanceledException) _sendFailure = error;
             Step((node, now) => node.OnSendFailed(outgoing.To, now));
-            if (error is SocketException { SocketErrorCode: SocketError.ConnectionRefused }) ReportLost(outgoing.To);
+            SocketError? code = (error.GetBaseException() as SocketException)?.SocketErrorCode;
+            if (code is SocketError.ConnectionRefused or SocketError.ConnectionReset) ReportLost(outgoing.To);
         }
     }
 
