@@ -3,23 +3,17 @@ using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>L1 hits on a single key, for four kinds of value, and requests that bypass L1.</summary>
+/// <summary>L1 hits on a single key, for a string and a byte array, and requests that bypass L1.</summary>
 internal static class HybridCacheWorkloads
 {
     private static readonly string Text = new('x', Keys.ValueBytes);
     private static readonly byte[] Bytes = new byte[1024];
-    private static readonly Product FlatObject = new() { Text = new string('x', 1000) };
-
-    private static readonly List<Product> ObjectList =
-        [.. Enumerable.Range(0, 10).Select(_ => new Product { Text = new string('x', 70) })];
 
     /// <summary>Creates a workload that reads through the <see cref="HybridCache"/> abstraction.</summary>
     public static Workload Create(string name, HybridCache cache, IEnumerable<string> keys) => name switch
     {
         "hybrid-string" => CreateHits(cache, keys.ElementAt(0), Text),
         "hybrid-bytes" => CreateHits(cache, keys.ElementAt(1), Bytes),
-        "hybrid-object" => CreateHits(cache, keys.ElementAt(2), FlatObject),
-        "hybrid-list" => CreateHits(cache, keys.ElementAt(3), ObjectList),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
     };
 
@@ -28,8 +22,6 @@ internal static class HybridCacheWorkloads
     {
         "hybrid-string" => CreateHits(cache, Keys.All.ElementAt(0), Text),
         "hybrid-bytes" => CreateHits(cache, Keys.All.ElementAt(1), Bytes),
-        "hybrid-object" => CreateHits(cache, Keys.All.ElementAt(2), FlatObject),
-        "hybrid-list" => CreateHits(cache, Keys.All.ElementAt(3), ObjectList),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
     };
 

@@ -26,6 +26,9 @@ switch (args)
     case ["blog", var postgres, var requests]:
         await Pinyon.Benchmarks.Blog.BlogWorkload.RunAsync(postgres, int.Parse(requests));
         return 0;
+    case ["application", .. var settings]:
+        await Pinyon.Benchmarks.Application.ApplicationInstance.ServeAsync(settings);
+        return 0;
 #endif
     case ["redis", var address]:
         var redis = new RedisCache(new RedisCacheOptions { Configuration = address });

@@ -1,3 +1,4 @@
+using System.Runtime;
 using System.Text.Json;
 
 namespace Pinyon.Benchmarks;
@@ -6,7 +7,8 @@ namespace Pinyon.Benchmarks;
 /// <remarks>
 /// The worker first prints "ready". It then answers each line "WORKLOAD CALLERS BATCH_SIZE SECONDS" with one line of
 /// JSON, a <see cref="Measurement"/>. The process stays alive between rounds, so that the driver can interleave the
-/// rounds of several caches without repeating the warm-up.
+/// rounds of several caches without repeating the warm-up. The line "compiled" asks for the number of methods that the
+/// JIT compiler has compiled, and "clean-up" runs <see cref="Workload.CleanUpAsync"/> outside of a round.
 /// </remarks>
 internal static class Worker
 {
@@ -18,6 +20,19 @@ internal static class Worker
         Console.WriteLine("ready");
         while (await ReadLineAsync() is { } line)
         {
+            if (line is "compiled")
+            {
+                Console.WriteLine(JitInfo.GetCompiledMethodCount());
+                continue;
+            }
+
+            if (line is "clean-up")
+            {
+                foreach (Workload each in workloads.Values) await each.CleanUpAsync();
+                Console.WriteLine("ready");
+                continue;
+            }
+
             string[] fields = line.Split(' ');
             string name = fields[0];
             if (!workloads.TryGetValue(name, out Workload? workload))

@@ -10,6 +10,9 @@ internal sealed class Workload
 
     private Workload(Func<Round, uint, Task<List<long>>> runCaller) => _runCaller = runCaller;
 
+    /// <summary>Removes what the rounds so far have left in the cache.</summary>
+    public Func<Task> CleanUpAsync { get; set; } = () => Task.CompletedTask;
+
     /// <summary>Creates a workload that passes a random one of <paramref name="keys"/> to each operation.</summary>
     /// <remarks>Null or false is a cache miss. It fails the workload, because a miss is faster than a hit.</remarks>
     public static Workload Create<TKey, TResult>(TKey[] keys, Func<TKey, ValueTask<TResult>> operation) =>
@@ -44,13 +47,14 @@ internal sealed class Workload
         uint random = seed * 2654435761;
         long now = Clock.GetTimestamp();
         long end = now + (long)(round.Duration.TotalSeconds * Clock.TimestampFrequency);
-        while (now < end)
+        do
         {
             random = await RunBatchAsync(keys, operation, round.BatchSize, random);
             long batchStart = now;
             now = Clock.GetTimestamp();
             batchTicks.Add(now - batchStart);
         }
+        while (now < end);
 
         return batchTicks;
     }

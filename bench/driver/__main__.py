@@ -10,6 +10,7 @@ import sys
 import traceback
 from pathlib import Path
 
+import application
 import builds
 import clients
 import dependencies
@@ -41,6 +42,7 @@ from rounds import Plan, progress
 # The function that measures each section, and the programs that it needs besides dotnet.
 SECTIONS = {
     "shop": (shop.measure, ["redis-server"]),
+    "application": (application.measure, ["redis-server"]),
     "dependencies": (dependencies.measure, ["redis-server"]),
     "http": (speed.measure_http, ["wrk"]),
     "dump": (dump.measure, ["time"]),
@@ -75,6 +77,10 @@ def parse_arguments():
                         help=f"measure and rewrite only these sections: {', '.join(SECTIONS)}")
     parser.add_argument("--quick", action="store_true",
                         help="a smoke test with meaningless figures; writes only to artifacts/bench/quick")
+    parser.add_argument("--short", action="store_true",
+                        help="measure the application section within a minute, and print it instead of writing it")
+    parser.add_argument("--rows", type=lambda text: tuple(text.split(",")), default=(), metavar="ROW,...",
+                        help=f"measure and print only these rows of that section: {', '.join(application.ROWS)}")
     parser.add_argument("--no-build", action="store_true", help="use the existing builds of this checkout")
     parser.add_argument("--traces", type=Path, metavar="DIR",
                         default=os.environ.get("PINYON_TRACES") or ROOT / "artifacts" / "traces",
@@ -88,6 +94,10 @@ def parse_arguments():
 
     for name in set(arguments.sections) - set(SECTIONS):
         parser.error(f"unknown section '{name}'")
+    for name in set(arguments.rows) - set(application.ROWS):
+        parser.error(f"unknown row '{name}'")
+    if (arguments.short or arguments.rows) and arguments.sections != ["application"]:
+        parser.error("--short and --rows apply only to the section 'application'")
     if arguments.baseline and arguments.sections:
         parser.error("--baseline cannot be combined with sections")
     try:
@@ -142,7 +152,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # Unwinds the stack, which stops the child processes.
     _, max_open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_open_files, max_open_files))
-    plan = Plan(arguments.quick, arguments.traces.resolve(), arguments.resp_servers)
+    plan = Plan(arguments.quick, arguments.traces.resolve(), arguments.resp_servers, arguments.short, arguments.rows)
     output = ARTIFACTS / "quick" if arguments.quick else ARTIFACTS
 
     if arguments.baseline:
@@ -150,6 +160,13 @@ def main():
         if not arguments.no_build:
             builds.build_current()
         paired.compare(plan, builds.build_baseline(arguments.baseline.resolve()), output)
+        return
+
+    if plan.short or plan.rows:
+        require(["dotnet", *SECTIONS["application"][1]])
+        if not arguments.no_build:
+            builds.dotnet_build("bench/Pinyon.Benchmarks")
+        print(application.summarize(application.measure(plan)))
         return
 
     target = (output if arguments.quick else ROOT / "docs" / "reference") / "benchmarks.md"

@@ -5,6 +5,7 @@ import re
 import statistics
 import textwrap
 
+import application
 import charts
 import clients
 import dependencies
@@ -206,6 +207,36 @@ def add_up_healthy_phases(phases):
     counts = {field: sum(sample[field] for sample in samples)
               for field in ("queries", "product_queries", "list_queries", "stale")}
     return counts | {"cpu_seconds": sum(sample["cpu"] * sample["requests"] for sample in samples)}
+
+
+def render_application(page, data):
+    page.prose(f"""
+        One caller on one of {application.INSTANCES} instances uses `HybridCache`, the output cache's store, sessions
+        and EF Core. Every cache has its default settings. Pinyon is embedded with automatic tags, and another instance
+        owns each key. Microsoft's caches use Redis, and FusionCache uses Redis and its backplane. Sessions have one
+        replica in both Pinyon and Redis, but only Pinyon waits for it. Other entries have none.
+
+        The object is an order with an address and a list of three strings. The list has 100 orders, the page is a
+        string of 38 KB, and a session has 200 bytes. A save updates one row in PostgreSQL, after which the alternatives
+        remove two tags. FusionCache returns the same object to all callers, which must not modify it. The other caches
+        return a copy. Microsoft's cache does not invalidate the L1 of other instances.
+
+        CPU time covers all instances and Redis, and PostgreSQL for a save. Each row runs until the JIT compiler has
+        finished before it is measured. Round trips are those for which the caller waits, derived from the time of a
+        call over links with a round trip of {application.ROUND_TRIP_MS} ms.""")
+    cases = {application.ROWS[name].label: subjects for name, subjects in data.items()}
+    for rival in (application.MICROSOFT, application.FUSION):
+        page.comparisons("CPU time", [compare(label, subjects, "cpu", rivals=[rival])
+                                      for label, subjects in cases.items() if rival in subjects])
+    for target, title, field, format_value in (
+            (page, "Round trips", "trips", whole), (page.details, "Allocated by the caller", "allocated", size)):
+        target.table([title, *application.CACHES], [
+            [label, *application.format_cells(subjects, field, format_value)]
+            for label, subjects in cases.items() if field in subjects[PINYON][0]])
+    compiling = [f"{label} ({cache})" for label, subjects in cases.items()
+                 for cache, samples in subjects.items() if samples[0]["is_compiling"]]
+    if compiling:
+        page.prose(f"**Compilation had not ended in these rows:** {'; '.join(compiling)}.")
 
 
 def render_dependencies(page, data):
@@ -535,7 +566,7 @@ def render_hybrid(page, data):
         One caller reads one key from the in-process cache. Pinyon's key belongs to a second process, so each hit also
         checks that the local copy is still valid. The other caches have default options and no distributed level.
 
-        For mutable values, only the first table compares equal work: both caches give each caller its own copy.
+        For the byte array, only the first table compares equal work: both caches give each caller its own copy.
         FusionCache by default returns the same instance to all callers, which must not modify it.""")
     page.chart("hybrid", charts.bar_chart, "Time per hit (lower is better)", medians_by_case(data, "time"), duration)
     for product in ("Microsoft", "FusionCache"):
@@ -696,6 +727,7 @@ def render_scale(page, data):
 
 SECTIONS = {
     "shop": ("A shop on four caches", render_shop),
+    "application": ("The operations of an application", render_application),
     "dependencies": ("Automatic invalidation", render_dependencies),
     "http": ("REST, gRPC and a bare Kestrel", render_http),
     "dump": ("Dump, load and slot migration", render_dump),

@@ -17,6 +17,8 @@ class Plan:
     quick: bool
     traces: Path
     resp_servers: tuple
+    short: bool = False
+    rows: tuple = ()
 
     @property
     def rounds(self):

@@ -110,8 +110,6 @@ def measure_hybrid(plan):
     cases = {
         "string": "hybrid-string",
         "byte array of 1 KB": "hybrid-bytes",
-        "mutable object of 1 KB": "hybrid-object",
-        "list of ten mutable objects": "hybrid-list",
     }
     with Processes() as processes:
         workers = {

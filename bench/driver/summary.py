@@ -33,6 +33,8 @@ OPERATIONS = {
     "Gets from another node, 32 callers": ("peers", "Case", "get, 32 callers: throughput"),
     "Get in the same process": ("local", "Time", "get"),
     "HybridCache hit of a string": ("hybrid", "Time per hit", "string"),
+    "HybridCache hit of a nested object, CPU": ("application", "CPU time", "L1 hit of the object"),
+    "HybridCache set of a page, CPU": ("application", "CPU time", "Set of the page"),
     "HybridCache read from a server, CPU": ("clients", "CPU time of application and server", "L2 get, 32 concurrent"),
     "Time until an embedding application is ready": ("startup", "Measure", "Embedded: time to ready"),
     "Pipelined `GET` on one node, CPU": ("resp", "Server CPU time", "GET, pipeline 16"),
