@@ -1,7 +1,6 @@
 """The application section: the operations on which a web application spends its cache time, on three instances."""
 
 import socket
-import statistics
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -22,19 +21,23 @@ Results = dict[str, dict[str, list[Sample]]]
 
 PINYON, MICROSOFT, FUSION = CACHES = "Pinyon", "Microsoft", "FusionCache"
 INSTANCES = 3
-ROUND_TRIP_MS = 20
-TIMED_CALLS = 5
-TURN_SECONDS = 0.25
+ROUND_TRIP_MS = 40
+TIMED_CALLS = 4
+TURN_SECONDS = 0.1
 TURNS_PER_ROUND = 3
+WARMUP_PASS_SECONDS = 0.5
 MAX_WARMUP_SECONDS = 60
 
-# Compilation has ended when the instances of a cache together compile at most this many methods in a pass of the warm-up.
+# Compilation has ended when a cache's instances together compile at most this many methods in a pass of the warm-up.
 # Timers that run a few times a second keep reaching the compiler's threshold for minutes.
 MAX_COMPILED_METHODS = 5
 
 # The time that the short form divides among its rows, and the most turns that it measures for one row.
-SHORT_SECONDS = 28
+SHORT_SECONDS = 22
 SHORT_TURNS = 5
+
+# The short form has no time for tiered compilation, so the runtime optimizes each method at its first call.
+OPTIMIZE_AT_ONCE = {"DOTNET_TieredCompilation": "0"}
 
 CREATE_TABLE = """CREATE TABLE "Products" ("Id" integer PRIMARY KEY, "Price" numeric NOT NULL, "Text" text NOT NULL);
     INSERT INTO "Products" SELECT id, 1, '' FROM generate_series(1, 101) AS id"""
@@ -121,12 +124,12 @@ class Deployment:
         return sum(int(ask(instance, "compiled")) for instance in self.instances)
 
     def count_round_trips(self, name: str) -> int:
-        """Returns the round trips for which a call waits, from the time of single calls over delayed links."""
+        """Returns the round trips for which a call waits, from its shortest time over delayed links."""
         def time_call() -> float:
             return float(self.instances[0].measure(name, 1, 1, 1e-6, [])["time"])
 
         time_call()
-        return int(statistics.median_low(time_call() for _ in range(TIMED_CALLS)) * 1000 / ROUND_TRIP_MS)
+        return int(min(time_call() for _ in range(TIMED_CALLS)) * 1000 / ROUND_TRIP_MS)
 
 
 def ask(worker: Worker, command: str) -> str:
@@ -158,8 +161,8 @@ def database_cpu_seconds(database: Postgres) -> dict[int, float]:
 
 
 @contextmanager
-def deploy(database: Postgres, is_delayed: bool) -> Iterator[dict[str, Deployment]]:
-    with Processes() as processes:
+def deploy(database: Postgres, variables: dict[str, str], is_delayed: bool) -> Iterator[dict[str, Deployment]]:
+    with Processes(variables) as processes:
         relay = processes.start_relay(ROUND_TRIP_MS) if is_delayed else None
         deployments = {cache: Deployment(processes, database, cache, relay) for cache in CACHES}
         for deployment in deployments.values():
@@ -175,7 +178,7 @@ def warm_up(name: str, subjects: dict[str, Deployment], seconds: float) -> set[s
     while True:
         for cache in sorted(compiling):
             before = subjects[cache].count_compiled_methods()
-            subjects[cache].run(name, min(2 * TURN_SECONDS, seconds / 4))
+            subjects[cache].run(name, min(WARMUP_PASS_SECONDS, seconds / 4))
             if subjects[cache].count_compiled_methods() - before <= MAX_COMPILED_METHODS:
                 compiling.remove(cache)
         if not compiling or time.monotonic() > deadline:
@@ -231,16 +234,18 @@ def measure(plan: Plan) -> Results:
     results: Results = {}
     with Postgres() as database:
         database.execute(CREATE_TABLE)
-        with deploy(database, is_delayed=False) as deployments:
+        with deploy(database, OPTIMIZE_AT_ONCE if plan.short else {}, is_delayed=False) as deployments:
             deadline = time.monotonic() + SHORT_SECONDS
             for index, name in enumerate(names):
                 progress(f"  {ROWS[name].label}")
                 end = time.monotonic() + (deadline - time.monotonic()) / (len(names) - index)
                 subjects = {cache: deployments[cache] for cache in ROWS[name].caches}
                 results[name] = measure_row(plan, name, subjects, end if plan.short else None)
+                progress("    " + ", ".join(
+                    f"{cache}: {duration(median(samples, 'cpu'))}" for cache, samples in results[name].items()))
         if any(map(waits, names)):
             progress("  Round trips")
-            with deploy(database, is_delayed=True) as deployments:
+            with deploy(database, {}, is_delayed=True) as deployments:
                 add_round_trips(results, deployments)
     return results
 
