@@ -7,7 +7,7 @@ namespace Pinyon.AspNetCore.Distributed;
 
 /// <summary>
 /// Implements <see cref="IDistributedCache"/> on top of a cache group. An absolute expiration becomes the entry's time
-/// to live, and a sliding expiration becomes its time to idle.
+/// to live, and a sliding expiration becomes its time to idle, with the margin of <see cref="RecentReads"/>.
 /// </summary>
 /// <remarks>
 /// A failed read throws instead of being reported as a miss. Otherwise the session middleware would overwrite an
@@ -18,13 +18,19 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
 {
     private readonly L2Cache _l2 = group.Api.L2;
 
+    /// <summary>Null if a near cache can serve a read, which then does not renew the entry.</summary>
+    private readonly RecentReads? _reads = group.Api.Options.EnableNearCache ? null : new();
+
     private TimeSpan BlockingTimeout => _l2.ExtendTimeout(timeout);
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
         CallerContext.LeaveInAsyncMethod();
         token.ThrowIfCancellationRequested();
-        return GroupBuffers.ToArray(group, await group.GetAsync(ToCacheKey(key), token));
+        long startedAt = _l2.EntryTime.Now;
+        CacheEntry? entry = await group.GetAsync(ToCacheKey(key), token);
+        if (entry is { } found) _reads?.Record(key, found.Flags, startedAt);
+        return GroupBuffers.ToArray(group, entry);
     }
 
     public ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)
@@ -44,14 +50,23 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
         string key,
         ReadOnlySequence<byte> value,
         DistributedCacheEntryOptions options,
-        CancellationToken token = default) =>
-        GroupBuffers.WriteAsync(group, ToCacheKey(key), value, ToExpiration(options), startVersion: null, token);
+        CancellationToken token = default)
+    {
+        CacheKey cacheKey = ToCacheKey(key);
+        CacheValue expiration = ToExpiration(options);
+
+        // The new entry can have a smaller margin than the one that was read.
+        _reads?.TryTake(key, now: 0);
+        if (_reads is not null) expiration = RecentReads.AddMargin(expiration);
+        return GroupBuffers.WriteAsync(group, cacheKey, value, expiration, startVersion: null, token);
+    }
 
     public async Task RefreshAsync(string key, CancellationToken token = default)
     {
         CallerContext.LeaveInAsyncMethod();
         token.ThrowIfCancellationRequested();
-        await group.TouchAsync(ToCacheKey(key), token);
+        ArgumentNullException.ThrowIfNull(key);
+        if (_reads?.TryTake(key, _l2.EntryTime.Now) is not true) await group.TouchAsync(ToCacheKey(key), token);
     }
 
     public async Task RemoveAsync(string key, CancellationToken token = default)
