@@ -55,8 +55,7 @@ internal sealed class ImmutabilityChecker
     public static bool IsAlwaysImmutable(Type type) =>
         (type.IsSealed && IsKnownImmutable(type)) || (type.IsValueType && HasOnlyImmutableFields(type));
 
-    /// <summary>Returns true if all fields of the type, even writable ones, hold only immutable values.</summary>
-    public static bool HasOnlyImmutableFields(Type type) =>
+    private static bool HasOnlyImmutableFields(Type type) =>
         HasAllStateInFields(type) && type.GetAllFields().All(static field => IsAlwaysImmutable(field.FieldType));
 
     private static bool IsKnownImmutable(Type type)

@@ -1,7 +1,9 @@
 using System.Buffers;
 using System.Collections;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
+using Pinyon.AspNetCore.Serialization.Copying;
 
 namespace Pinyon.AspNetCore.Serialization;
 
@@ -15,6 +17,9 @@ namespace Pinyon.AspNetCore.Serialization;
 internal sealed class ValueCodec<T>(
     string formatName, Action<T, IBufferWriter<byte>> write, Func<ReadOnlyMemory<byte>, T> read)
 {
+    private readonly bool _isAlwaysImmutable =
+        !RuntimeHelpers.IsReferenceOrContainsReferences<T>() || ImmutabilityChecker.IsAlwaysImmutable(typeof(T));
+
     private ComparedType? _plan;
 
     /// <summary>
@@ -32,11 +37,11 @@ internal sealed class ValueCodec<T>(
     /// <summary>Whether the values are serialized by Pinyon's JSON serializer.</summary>
     public bool IsJson => JsonOptions is not null;
 
-    /// <summary>
-    /// How a cached value of this type is returned to multiple callers: as the same instance, as a shallow copy, or
-    /// deserialized again. A value that passes <see cref="IsImmutable"/> is shared whatever its type's strategy.
-    /// </summary>
-    public CloneStrategy CloneStrategy { get; } = CloneStrategySelector.Select<T>();
+    /// <summary>Creates the <see cref="Copier"/> on its first use, because that compiles code.</summary>
+    public Lazy<TreeCopier<T>?>? LazyCopier { private get; init; }
+
+    /// <summary>Copies values without the serializer, or is null if only the serializer can copy them.</summary>
+    public TreeCopier<T>? Copier => LazyCopier?.Value;
 
     /// <summary>Whether copies are compared. Strings and byte arrays that are stored as they are need not be.</summary>
     public bool ComparesCopies { get; init; }
@@ -51,8 +56,7 @@ internal sealed class ValueCodec<T>(
     public TypeShape Shape => field ??= TypeShape.Of(typeof(T), JsonOptions);
 
     /// <summary>Returns true if no part of a value can be changed, so that callers can share the value.</summary>
-    public bool IsImmutable(T value) =>
-        CloneStrategy is CloneStrategy.SameInstance || ImmutabilityChecker.IsImmutable(value);
+    public bool IsImmutable(T value) => _isAlwaysImmutable || ImmutabilityChecker.IsImmutable(value);
 
     /// <summary>Runs a lazy sequence, so that the serializer, the comparison and the caller share its items.</summary>
     /// <returns>The items of a lazy sequence, or any other value unchanged.</returns>
@@ -62,8 +66,12 @@ internal sealed class ValueCodec<T>(
         return mayBeLazy && ComparesCopies ? (T)LazySequence.Materialize(value!, GetPlan()) : value;
     }
 
+    /// <summary>Returns a copy that is known to equal a value and its serialized form, or else the loss.</summary>
+    public CheckedCopy<T> Copy(T value, ReadOnlyMemory<byte> bytes) =>
+        Copier is { } copier && copier.TryCopyOriginal(value, out T copy, out _) ? new(copy) : Compare(value, bytes);
+
     /// <summary>Deserializes the bytes of a value, and compares the copy with the value.</summary>
-    public CheckedCopy<T> Copy(T value, ReadOnlyMemory<byte> bytes)
+    public CheckedCopy<T> Compare(T value, ReadOnlyMemory<byte> bytes)
     {
         if (!ComparesCopies) return new(read(bytes));
         try
@@ -105,9 +113,9 @@ internal sealed class ValueCodec<T>(
 
     public ReadOnlyMemory<byte> ToBytes(T value)
     {
-        var buffer = new ArrayBufferWriter<byte>();
+        using var buffer = new PooledBuffer();
         write(value, buffer);
-        return buffer.WrittenMemory;
+        return buffer.WrittenSpan.ToArray();
     }
 
     public T Read(ReadOnlyMemory<byte> bytes) => read(bytes);

@@ -5,8 +5,10 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using System.Text.Unicode;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Serialization.Copying;
 
 namespace Pinyon.AspNetCore.Serialization;
 
@@ -65,10 +67,22 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
         new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)))
         {
             ComparesCopies = true,
+            LazyCopier = new(() => TreeCopier<T>.ForOtherSerializer(_defaultJsonOptions)),
             DataModel = services.GetService<IDataModel>(),
         };
 
     private static bool IsCustom(object serializer) => serializer.GetType().Namespace != MicrosoftSerializerNamespace;
+
+    private static void WriteText(string text, IBufferWriter<byte> target)
+    {
+        Span<byte> bytes = target.GetSpan(Encoding.UTF8.GetByteCount(text));
+        if (Utf8.FromUtf16(text, bytes, out _, out int written, replaceInvalidSequences: false) != OperationStatus.Done)
+        {
+            throw new ArgumentException($"The text {StrictUtf8.GetValidationError(text)}.", nameof(text));
+        }
+
+        target.Advance(written);
+    }
 
     private object CreateCodec<T>()
     {
@@ -79,10 +93,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
 
         if (typeof(T) == typeof(string))
         {
-            return new ValueCodec<string>(
-                "text",
-                static (text, target) => target.Write(StrictUtf8.GetBytes(text)),
-                static bytes => Encoding.UTF8.GetString(bytes.Span))
+            return new ValueCodec<string>("text", WriteText, static bytes => Encoding.UTF8.GetString(bytes.Span))
             {
                 IsLossless = true,
             };
@@ -120,6 +131,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     {
         ComparesCopies = true,
         JsonOptions = options,
+        LazyCopier = new(() => TreeCopier<T>.ForJson(options)),
         DataModel = services.GetService<IDataModel>(),
     };
 }

@@ -1,5 +1,5 @@
-using System.Buffers;
 using System.IO.Compression;
+using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -15,21 +15,23 @@ internal static class PayloadCompressor
     private const int MinSavingDivisor = 8;
 
     /// <summary>Creates a payload from a header and the compressed form of a value.</summary>
-    /// <returns>False if compression saves too little.</returns>
-    public static bool TryCompress(PayloadHeader header, ReadOnlySpan<byte> value, out ReadOnlyMemory<byte> payload)
+    /// <returns>The payload, or null if compression saves too little.</returns>
+    public static PooledBuffer? TryCompress(PayloadHeader header, ReadOnlySpan<byte> value)
     {
-        payload = default;
         int maxLength = value.Length - (value.Length / MinSavingDivisor) - sizeof(int);
-        if (maxLength <= 0) return false;
+        if (maxLength <= 0) return null;
 
-        var buffer = new ArrayBufferWriter<byte>();
+        var buffer = new PooledBuffer();
         (header with { DecompressedLength = value.Length }).Write(buffer);
         Span<byte> target = buffer.GetSpan(maxLength)[..maxLength];
-        if (!BrotliEncoder.TryCompress(value, target, out int written, Quality, WindowBits)) return false;
+        if (!BrotliEncoder.TryCompress(value, target, out int written, Quality, WindowBits))
+        {
+            buffer.Dispose();
+            return null;
+        }
 
         buffer.Advance(written);
-        payload = buffer.WrittenMemory;
-        return true;
+        return buffer;
     }
 
     /// <summary>Decompresses untrusted bytes, and stops after <paramref name="length"/> bytes of output.</summary>

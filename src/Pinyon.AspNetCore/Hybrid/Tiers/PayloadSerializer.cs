@@ -20,6 +20,14 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 internal sealed class PayloadSerializer(
     ValueCodecProvider codecs, long maxPayloadBytes, long? compressionThreshold, HybridEventReporter events)
 {
+    /// <summary>More than an L1 entry counts besides its key and its value, unless it has long tags.</summary>
+    private const int MaxEntryOverhead = 1024;
+
+    /// <summary>
+    /// Returns whether the L1 cache stores an entry of a size. A tree of objects that it would refuse is held as bytes.
+    /// </summary>
+    public Func<long, bool> FitsInL1 { private get; init; } = static _ => true;
+
     /// <summary>Deserializes a payload that was read from the cluster, and creates an L1 entry for it.</summary>
     /// <returns>The entry, or null if the payload cannot be deserialized as <typeparamref name="T"/>.</returns>
     public TypedL1Entry<T>? Deserialize<T>(HybridCall call, in CacheEntry found, long size, long sentAt, out T value)
@@ -37,9 +45,9 @@ internal sealed class PayloadSerializer(
             // An entry from before dependencies were tracked has no record of them, so it is loaded again.
             if (isReadable && call.TracksDependencies && header.ReloadInfo is not { IsTracked: true }) return null;
 
+            long otherBytes = size - bytes.Length;
             if (isReadable && header.DecompressedLength != 0)
             {
-                size += header.DecompressedLength - bytes.Length; // The L1 cache holds the decompressed value.
                 bytes = PayloadCompressor.Decompress(bytes.Span, header.DecompressedLength);
             }
 
@@ -53,14 +61,14 @@ internal sealed class PayloadSerializer(
 
             if (isSameType && IsSameFormat(header, codec))
             {
+                if (!header.IsNull) value = codec.Read(bytes);
+                L1Value<T> held = header.IsNull ? default : HoldDeserialized(call, codec, value, bytes);
                 long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);
-                var entry = new TypedL1Entry<T>(call, header.ReloadInfo, size, sentAt, timeToLive)
+                return new TypedL1Entry<T>(call, header.ReloadInfo, held, otherBytes, sentAt, timeToLive)
                 {
                     Version = found.Version,
                     Checksum = found.Flags,
                 };
-                if (!header.IsNull) value = entry.SetSerializedValue(codec, bytes, codec.Read(bytes));
-                return entry;
             }
         }
         catch (Exception exception)
@@ -86,64 +94,58 @@ internal sealed class PayloadSerializer(
         if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, size: 0, lifetime, now);
 
         bool isConsumed = false;
+        PooledBuffer? buffer = new();
         try
         {
-            // A lazy sequence that fails has lost the items before the failure.
+            // 1. Run a lazy sequence. One that fails has lost the items before the failure.
             ValueCodec<T> codec = codecs.GetCodec<T>();
             isConsumed = true;
             value = codec.Materialize(value);
             isConsumed = false;
 
-            // Callers share the original object only if it is immutable, and no other instance can deserialize a
-            // different object. A shared object need not be serialized if it is not written to the cluster and has an
-            // explicit LocalSize (its size need not be measured).
-            bool isSameEverywhere = codec.IsLossless || !call.WritesCluster;
-            bool isShared = value is null || (isSameEverywhere && codec.IsImmutable(value));
-            bool needsSerialization =
-                value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
-            var buffer = new ArrayBufferWriter<byte>();
+            // 2. Write the payload, and make the L1 entry's own form of the value.
             int schemaVersion = call.Options.SchemaVersion ?? 0;
             PayloadHeader header = new(codec.FormatId, codec.TypeId, schemaVersion, value is null, lifetime.ReloadInfo);
             header.Write(buffer);
             int start = buffer.WrittenCount;
-            CheckedCopy<T>? exhausted = needsSerialization ? Write(codec, value, buffer) : null;
-            CheckedCopy<T> copy = exhausted ?? new(value);
-            if (exhausted is null && !isShared) copy = codec.Copy(value, buffer.WrittenMemory[start..]);
+            CheckedCopy<T> copy = WriteValue(call, codec, value, buffer, out L1Value<T> held);
             if (copy.Loss is { } loss)
             {
                 isConsumed = copy.IsOriginalConsumed;
                 throw new LossyValueException(loss);
             }
 
-            long size = buffer.WrittenCount;
-            foreach (string tag in lifetime.Tags) size += Encoding.UTF8.GetByteCount(tag);
-            var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, size, now, lifetime.TimeToLive)
+            if (copy.IsOriginalConsumed) value = copy.Value;
+            long otherBytes = start + lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
+            var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, held, otherBytes, now, lifetime.TimeToLive)
             {
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
             };
-            T unconsumed = value;
-            if (isShared) entry.SetSharedValue(value);
-            else unconsumed = entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray(), copy.Value);
-            if (copy.IsOriginalConsumed) value = unconsumed;
-
             bool fits = buffer.WrittenCount - start <= maxPayloadBytes;
             if (!fits) events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags);
             if (!fits || lifetime.TimeToLive <= 0) return new(entry, null, value);
 
-            ReadOnlyMemory<byte> payload = buffer.WrittenMemory;
-            if (ShouldCompress(call, payload.Length - start)
-                && PayloadCompressor.TryCompress(header, payload.Span[start..], out ReadOnlyMemory<byte> compressed))
+            // 3. Create the item for the cluster, which takes over the buffer.
+            if (ShouldCompress(call, buffer.WrittenCount - start)
+                && PayloadCompressor.TryCompress(header, buffer.WrittenSpan[start..]) is { } compressed)
             {
-                payload = compressed;
+                buffer.Dispose();
+                buffer = compressed;
             }
 
-            var timeToLive = TimeSpan.FromMilliseconds(lifetime.TimeToLive);
-            var item = new CacheValue(payload, entry.Checksum, timeToLive)
+            var item = new CacheValue(bytes: default, entry.Checksum, TimeSpan.FromMilliseconds(lifetime.TimeToLive))
             {
                 Tags = lifetime.Tags,
                 ContentType = isLoaded && value is not null ? codec.Shape.Text : null,
             };
-            return new(entry, item, value);
+            if (!call.WritesCluster) return new(entry, item, value);
+
+            var result = new SerializedValue<T>(entry, item with { Bytes = buffer.WrittenMemory }, value)
+            {
+                Buffer = buffer,
+            };
+            buffer = null;
+            return result;
         }
         catch (Exception error)
         {
@@ -159,11 +161,75 @@ internal sealed class PayloadSerializer(
                 ? CreateLocalOnly(call, value, codecs.GetCodec<T>().TypeId, size, lifetime, now)
                 : new(null, null, value);
         }
+        finally
+        {
+            buffer?.Dispose();
+        }
     }
 
     /// <summary>Returns whether a call's object is cached under a marker. If not, its value replaces it.</summary>
     public bool Accepts<T>(HybridCall call, EntryMarker marker) =>
         call.IsLocalOnly || marker.Header.TypeId == codecs.GetCodec<T>().TypeId;
+
+    // Appends a value to the payload, and returns its loss, or the copy that has to replace a consumed original.
+    private CheckedCopy<T> WriteValue<T>(
+        HybridCall call, ValueCodec<T> codec, T value, PooledBuffer buffer, out L1Value<T> held)
+    {
+        held = default;
+        if (value is null) return default;
+
+        // Callers share the original object only if it is immutable, and no other instance can deserialize a
+        // different object. A shared object need not be serialized if it is not written to the cluster and has an
+        // explicit LocalSize (its size need not be measured).
+        int start = buffer.WrittenCount;
+        if ((codec.IsLossless || !call.WritesCluster) && codec.IsImmutable(value))
+        {
+            bool needsSerialization = call.WritesCluster || call.Options.LocalSize is null;
+            CheckedCopy<T>? failure = needsSerialization ? Write(codec, value, buffer) : null;
+            held = L1Value<T>.Share(value, buffer.WrittenCount - start);
+            return failure ?? default;
+        }
+
+        // The copy is serialized, so that both tiers agree even if another thread modifies the original.
+        if (codec.Copier is { } copier && copier.TryCopyOriginal(value, out T tree, out long size))
+        {
+            codec.Write(tree, buffer);
+            ReadOnlySpan<byte> written = buffer.WrittenSpan[start..];
+            if (codec.IsImmutable(tree)) held = L1Value<T>.Share(tree, written.Length);
+            else if (CanHoldTree(call, size)) held = L1Value<T>.Copy(copier, tree, size);
+            else held = L1Value<T>.Deserialize(codec, written.ToArray());
+            return default;
+        }
+
+        if (Write(codec, value, buffer) is { } exhausted) return exhausted;
+
+        // A deserialized object may refer to its bytes, so these must not be pooled.
+        byte[] bytes = buffer.WrittenSpan[start..].ToArray();
+        if (!codec.ComparesCopies)
+        {
+            held = L1Value<T>.Deserialize(codec, bytes);
+            return default;
+        }
+
+        CheckedCopy<T> copy = codec.Compare(value, bytes);
+        if (copy.Loss is null) held = HoldDeserialized(call, codec, copy.Value, bytes);
+        return copy;
+    }
+
+    // Chooses the cheapest safe form of a value that was just deserialized. A caller may have that object afterwards.
+    private L1Value<T> HoldDeserialized<T>(HybridCall call, ValueCodec<T> codec, T value, ReadOnlyMemory<byte> bytes)
+    {
+        if (codec.IsImmutable(value)) return L1Value<T>.Share(value, bytes.Length);
+        return call.WritesL1
+            && codec.Copier is { } copier
+            && copier.TryCopyDeserialized(value, out T tree, out long size)
+            && CanHoldTree(call, size)
+                ? L1Value<T>.Copy(copier, tree, size)
+                : L1Value<T>.Deserialize(codec, bytes);
+    }
+
+    private bool CanHoldTree(HybridCall call, long size) =>
+        FitsInL1((call.Options.LocalSize ?? size) + (sizeof(char) * call.KeyText.Length) + MaxEntryOverhead);
 
     // Returns null, or the loss if the serializer has failed after it exhausted a sequence of the value.
     private static CheckedCopy<T>? Write<T>(ValueCodec<T> codec, T value, IBufferWriter<byte> target)
@@ -183,9 +249,9 @@ internal sealed class PayloadSerializer(
     private static SerializedValue<T> CreateLocalOnly<T>(
         HybridCall call, T value, uint typeId, long size, in EntryLifetime lifetime, long now)
     {
-        size += lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
-        var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, size, now, lifetime.TimeToLive);
-        entry.SetSharedValue(value);
+        long tagBytes = lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
+        var held = L1Value<T>.Share(value, size);
+        var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, held, tagBytes, now, lifetime.TimeToLive);
         return new(entry, lifetime.TimeToLive > 0 ? EntryMarker.CreateValue(typeId, lifetime) : null, value);
     }
 
@@ -227,6 +293,12 @@ internal readonly record struct SerializedValue<T>(TypedL1Entry<T>? Entry, Cache
 
     /// <summary>Whether <see cref="Error"/> has also cost the original its items, so no caller may use it.</summary>
     public bool IsConsumed { get; init; }
+
+    /// <summary>
+    /// Holds the bytes of <see cref="Item"/>. Dispose it after a successful write only, because a request that has
+    /// failed or was cancelled can still be reading them.
+    /// </summary>
+    public PooledBuffer? Buffer { get; init; }
 
     /// <summary>Throws the <see cref="Error"/>, if there is one.</summary>
     public void ThrowIfFailed()

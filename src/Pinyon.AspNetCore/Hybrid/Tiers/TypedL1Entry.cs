@@ -1,76 +1,39 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.AspNetCore.Serialization.Copying;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
-/// <summary>
-/// An in-process (L1) cache entry with a typed value. The value is held as an object if it can be shared or
-/// shallow-copied, and otherwise as bytes that are deserialized for each caller.
-/// </summary>
+/// <summary>An in-process (L1) cache entry with a typed value.</summary>
 internal sealed class TypedL1Entry<T>(
-    HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
-    : L1Entry(call, reloadInfo, payloadSize, now, timeToLive)
+    HybridCall call, EntryReloadInfo? reloadInfo, L1Value<T> held, long otherBytes, long now, long timeToLive)
+    : L1Entry(call, reloadInfo, held.Size + otherBytes, now, timeToLive)
 {
-    /// <summary>The most bytes of a message's headers that an entry retains, to avoid copying its value.</summary>
-    private const int MaxUnusedBytes = 128;
-
-    private ValueCodec<T>? _codec;
-    private ReadOnlyMemory<byte> _serialized;
-    private CloneStrategy _cloneStrategy = CloneStrategy.SameInstance;
-    private T _value = default!;
-
-    /// <summary>Sets the entry's value to an immutable object, which all callers will share.</summary>
-    public void SetSharedValue(T value) => _value = value;
-
-    /// <summary>
-    /// Sets the entry's value from its serialized form, and an object that was just deserialized from that form.
-    /// </summary>
-    /// <returns>A deserialized object that the caller may use and modify.</returns>
-    public T SetSerializedValue(ValueCodec<T> codec, ReadOnlyMemory<byte> serialized, T value)
-    {
-        bool isDerived = codec.CloneStrategy is CloneStrategy.ShallowCopy && value?.GetType() != typeof(T);
-        _cloneStrategy = isDerived ? CloneStrategy.Deserialize : codec.CloneStrategy;
-        if (codec.IsImmutable(value)) _cloneStrategy = CloneStrategy.SameInstance;
-        if (_cloneStrategy is CloneStrategy.Deserialize)
-        {
-            _codec = codec;
-            _serialized = IsPartOfLargerBuffer(serialized) ? serialized.ToArray() : serialized;
-        }
-        else
-        {
-            _value = value;
-        }
-
-        return _cloneStrategy is CloneStrategy.ShallowCopy ? (T)CloneStrategySelector.ShallowCopy(value!) : value;
-    }
+    private readonly T _value = held.Value;
+    private readonly TreeCopier<T>? _copier = held.Copier;
+    private readonly ValueCodec<T>? _codec = held.Codec;
+    private readonly ReadOnlyMemory<byte> _serialized = held.Serialized;
+    private readonly bool _isShared = held is { Copier: null, Codec: null };
 
     /// <summary>
     /// Gets the value for one caller, copying it if the type is mutable. Also marks the entry as recently read, which
     /// delays its eviction.
     /// </summary>
-    /// <returns>False if deserializing the copy threw an exception.</returns>
+    /// <returns>False if making the copy threw an exception.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryRead(out T value)
     {
         if (!IsVisited) IsVisited = true;
         value = _value;
-        return _cloneStrategy is CloneStrategy.SameInstance || TryCopy(ref value);
+        return _isShared || TryCopy(ref value);
     }
-
-    /// <summary>
-    /// Returns whether retaining <paramref name="bytes"/> would also retain memory that the entry's size does not
-    /// count, such as the other values of a reply to a batch.
-    /// </summary>
-    private static bool IsPartOfLargerBuffer(ReadOnlyMemory<byte> bytes) =>
-        !MemoryMarshal.TryGetArray(bytes, out ArraySegment<byte> part)
-        || part.Array!.Length - part.Count > MaxUnusedBytes;
 
     private bool TryCopy(ref T value)
     {
         try
         {
-            value = _codec is null ? (T)CloneStrategySelector.ShallowCopy(value!) : _codec.Read(_serialized);
+            value = _copier is null ? _codec!.Read(_serialized) : _copier.Copy(value);
             return true;
         }
         catch (Exception)
@@ -80,4 +43,40 @@ internal sealed class TypedL1Entry<T>(
             return false;
         }
     }
+}
+
+/// <summary>The form in which an L1 entry holds its value, so that no caller sees another caller's changes.</summary>
+/// <param name="Value">The object, unless the value is held as bytes.</param>
+/// <param name="Size">The bytes that the value counts towards the size limit of the L1 cache.</param>
+internal readonly record struct L1Value<T>(T Value, long Size)
+{
+    /// <summary>The most bytes of a message's headers that an entry retains, to avoid copying its value.</summary>
+    private const int MaxUnusedBytes = 128;
+
+    public TreeCopier<T>? Copier { get; private init; }
+
+    public ValueCodec<T>? Codec { get; private init; }
+
+    public ReadOnlyMemory<byte> Serialized { get; private init; }
+
+    /// <summary>Holds an object that all callers share.</summary>
+    public static L1Value<T> Share(T value, long size) => new(value, size);
+
+    /// <summary>Holds a checked copy, which no caller has, and of which each caller receives a copy.</summary>
+    public static L1Value<T> Copy(TreeCopier<T> copier, T tree, long size) => new(tree, size) { Copier = copier };
+
+    /// <summary>Holds bytes that are deserialized for each caller.</summary>
+    public static L1Value<T> Deserialize(ValueCodec<T> codec, ReadOnlyMemory<byte> bytes) => new(default!, bytes.Length)
+    {
+        Codec = codec,
+        Serialized = IsPartOfLargerBuffer(bytes) ? bytes.ToArray() : bytes,
+    };
+
+    /// <summary>
+    /// Returns whether retaining <paramref name="bytes"/> would also retain memory that the entry's size does not
+    /// count, such as the other values of a reply to a batch.
+    /// </summary>
+    private static bool IsPartOfLargerBuffer(ReadOnlyMemory<byte> bytes) =>
+        !MemoryMarshal.TryGetArray(bytes, out ArraySegment<byte> part)
+        || part.Array!.Length - part.Count > MaxUnusedBytes;
 }
