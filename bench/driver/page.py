@@ -227,9 +227,8 @@ def render_application(page, data):
     for rival in (application.MICROSOFT, application.FUSION):
         page.comparisons("CPU time", [compare(label, subjects, "cpu", rivals=[rival])
                                       for label, subjects in cases.items() if rival in subjects])
-    for target, title, field, format_value in (
-            (page, "Round trips", "trips", whole), (page.details, "Allocated by the caller", "allocated", size)):
-        target.table([title, *application.CACHES], [
+    for title, field, format_value in (("Round trips", "trips", whole), ("Allocated by the caller", "allocated", size)):
+        page.table([title, *application.CACHES], [
             [label, *application.format_cells(subjects, field, format_value)]
             for label, subjects in cases.items() if field in subjects[PINYON][0]])
     compiling = [f"{label} ({cache})" for label, subjects in cases.items()
