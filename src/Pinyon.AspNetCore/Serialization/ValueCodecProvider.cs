@@ -124,7 +124,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
         "json",
         (value, target) =>
         {
-            using var writer = new Utf8JsonWriter(target);
+            // Only a converter can write invalid JSON, and its output is read back before it is stored.
+            using var writer = new Utf8JsonWriter(target, new JsonWriterOptions { SkipValidation = true });
             JsonSerializer.Serialize(writer, value, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)));
         },
         bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!)

@@ -25,7 +25,7 @@ internal sealed record ObjectLayout(
         if (contract.Properties.Any(property => property.IsExtensionData || IsPopulated(property))) return null;
 
         // 1. Find the fields that the constructor fills.
-        ConstructorInfo? constructor = contract.ConstructorAttributeProvider as ConstructorInfo;
+        var constructor = contract.ConstructorAttributeProvider as ConstructorInfo;
         if (type.IsValueType) constructor ??= type.GetConstructor(Type.EmptyTypes);
         else if (constructor is null) return null;
         FieldInfo[]? parameterFields = constructor is null ? [] : FieldAccessReader.FindParameterFields(constructor);
