@@ -53,7 +53,8 @@ public sealed class PinyonHybridCacheOptions
     /// <summary>
     /// The maximum size of the in-process (L1) cache in bytes. The default is 1/16 of the memory that the .NET runtime
     /// leaves of the container's limit, and at most 64 MB. The size of an entry is its
-    /// <see cref="PinyonEntryOptions.LocalSize"/> or serialized size, plus its key, plus 400 bytes of overhead.
+    /// <see cref="PinyonEntryOptions.LocalSize"/>, or else the memory of the objects from which callers receive copies,
+    /// or else its serialized size. Its key and 400 bytes of overhead are added.
     /// </summary>
     public long MaxLocalBytes { get; set; } = MemoryPlan.Embedded.L1Bytes;
 

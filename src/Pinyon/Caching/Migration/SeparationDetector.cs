@@ -10,8 +10,8 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
 {
     // The member list cannot be the base of a majority, because discovery soon removes silent members on both sides of
     // a cut. The base is instead the number of members that this node has last reached together, less those that have
-    // left or exited. Exactly half is enough to serve, so that the survivor of two nodes does. A long silence counts only
-    // below the minimum, where it keeps a node from serving alone after its links have failed one by one.
+    // left or exited. Exactly half is enough to serve, so that the survivor of two nodes does. A long silence counts
+    // only below the minimum, where it keeps a node from serving alone after its links have failed one by one.
     //
     //   Connected ──► CutOff ──► CatchingUp ──► Connected
     //             1          2              3
