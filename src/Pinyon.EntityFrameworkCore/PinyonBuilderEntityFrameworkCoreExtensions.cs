@@ -29,7 +29,8 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
     /// <summary>
     /// Tags each <c>HybridCache</c> entry and each page of the output cache with the rows and tables that it queries
     /// through <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns. The removal
-    /// also reaches the caches of other applications in the cluster that call this method.
+    /// also reaches the caches of other applications in the cluster that call this method. Any other change is visible
+    /// within <see cref="EntityFrameworkCoreCacheOptions.MaxStaleness"/>.
     /// </summary>
     /// <typeparam name="TContext">
     /// A context that receives its options from <c>AddDbContext</c> or one of its pool and factory variants. Call this
@@ -54,6 +55,8 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         ArgumentNullException.ThrowIfNull(builder);
         IServiceCollection services = builder.Services;
         services.AddMetrics().TryAddSingleton<DependencyReporter>();
+        services.TryAddSingleton(static provider =>
+            provider.GetRequiredService<IOptions<EntityFrameworkCoreCacheOptions>>().Value.ToBound());
         services.TryAddSingleton<ChangeInvalidator>();
         services.TryAddSingleton<DependentCaches>();
         services.TryAddSingleton<TransactionTracker>();
@@ -85,6 +88,20 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
             _ => services.Any(service => service.ServiceType == typeof(IDbContextOptionsConfiguration<>)),
             $"The services that observe {name} were removed. To replace the provider in a test, remove only "
             + $"IDbContextOptionsConfiguration<{name}>.");
+        builder.Options.Validate<IOptions<EntityFrameworkCoreCacheOptions>>(
+            static (_, options) => options.Value.IsValid,
+            "MaxStaleness must be more than zero, or Timeout.InfiniteTimeSpan to turn the limit off.");
+        return builder;
+    }
+
+    /// <inheritdoc cref="AddEntityFrameworkCore{TContext}(PinyonBuilder)"/>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="configure">Modifies the options, which apply to all contexts of the application.</param>
+    public static PinyonBuilder AddEntityFrameworkCore<[DynamicallyAccessedMembers(ContextMembers)] TContext>(
+        this PinyonBuilder builder, Action<EntityFrameworkCoreCacheOptions> configure)
+        where TContext : DbContext
+    {
+        builder.AddEntityFrameworkCore<TContext>().Services.Configure(configure);
         return builder;
     }
 

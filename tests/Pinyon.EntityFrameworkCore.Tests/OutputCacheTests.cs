@@ -10,6 +10,7 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 public sealed class OutputCacheTests : IAsyncLifetime
 {
     private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly FakeTimeProvider _clock = new(TimeProvider.System.GetUtcNow());
     private Shop _shop = null!;
     private int _renderings;
 
@@ -39,6 +40,23 @@ public sealed class OutputCacheTests : IAsyncLifetime
         await SetPriceAsync(2, 8);
         (await GetAsync(), _renderings).ShouldBe((0, 1));
         await SetPriceAsync(1, 7);
+
+        (await GetAsync(), await GetAsync(), _renderings).ShouldBe((7, 7, 2));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_page_shows_a_foreign_change_within_15_seconds_of_its_first_query(bool readsEntry)
+    {
+        await StartAsync(db => readsEntry ? _shop.ReadPriceAsync(1) : QueryPriceAsync(db));
+        _ = readsEntry ? await _shop.ReadPriceAsync(1) : await GetAsync();
+        await using ShopContext other = _shop.OpenUnobserved();
+        await other.Products.ExecuteUpdateAsync(set => set.SetProperty(product => product.Cents, 7));
+        _clock.Advance(TimeSpan.FromSeconds(14));
+        (await GetAsync(), await GetAsync(), _renderings).ShouldBe((0, 0, 1));
+
+        _clock.Advance(TimeSpan.FromSeconds(1));
 
         (await GetAsync(), await GetAsync(), _renderings).ShouldBe((7, 7, 2));
     }
@@ -75,9 +93,11 @@ public sealed class OutputCacheTests : IAsyncLifetime
     {
         var brief = new PinyonEntryOptions { Expiration = TimeSpan.FromSeconds(1) };
         await StartAsync(async _ => await Cache.GetOrCreateAsync("count", _ => new ValueTask<int>(_renderings), brief));
-        (await GetAsync()).ShouldBe(1);
+        (await GetAsync(), await GetAsync()).ShouldBe((1, 1));
 
-        await Wait.UntilAsync(async () => await GetAsync() > 1);
+        _clock.Advance(TimeSpan.FromSeconds(1));
+
+        (await GetAsync()).ShouldBe(2);
     }
 
     [Theory]
@@ -142,6 +162,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(["--environment=Development"]);
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.Logging.ClearProviders();
+        builder.Services.AddSingleton<TimeProvider>(_clock);
         builder.Services.AddDbContextFactory<ShopContext>(_shop.UseDatabase);
         PinyonBuilder pinyon = builder.AddPinyon(options => options.ClusterName = $"pages-{Guid.NewGuid():N}")
             .AddOutputCache().AddEntityFrameworkCore<ShopContext>();

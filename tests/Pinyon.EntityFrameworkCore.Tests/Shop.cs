@@ -45,6 +45,11 @@ internal sealed class Shop : IAsyncDisposable
         return shop;
     }
 
+    /// <summary>Waits until no slot migrates, because a key whose slot moves can be loaded twice.</summary>
+    public Task WaitForSlotsAsync() => Wait.UntilAsync(() => Instances
+        .Select(host => host.Services.GetRequiredService<PinyonNode>())
+        .All(node => node.Api.Health.HasFinishedJoining() && node.Statistics.Migration.SlotsMigrating == 0));
+
     /// <summary>Adds the cache and the database context to an instance.</summary>
     public void Register(PinyonBuilder pinyon)
     {

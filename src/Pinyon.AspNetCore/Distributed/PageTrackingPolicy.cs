@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.OutputCaching;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 using Pinyon.Values;
@@ -24,6 +25,12 @@ internal sealed class PageTrackingPolicy(L2Cache l2, DependencyReporter notices,
     : IOutputCachePolicy
 {
     private static readonly AsyncLocal<Page?> Stored = new();
+    private static readonly AsyncLocal<FreshnessRule?> CurrentFreshness = new();
+
+    private FreshnessRule? _freshness;
+
+    /// <summary>The rule for the page that the middleware is reading, or null if no dependencies are tracked.</summary>
+    public static FreshnessRule? Freshness => CurrentFreshness.Value;
 
     /// <summary>The response that the middleware is storing, or null for other callers of the store.</summary>
     public static Page? StoredPage => Stored.Value;
@@ -36,7 +43,9 @@ internal sealed class PageTrackingPolicy(L2Cache l2, DependencyReporter notices,
         if (!tracksDependencies) return default;
 
         // This policy runs for every request, and before the policies that decide whether the response is cached.
-        page.Reads = new EntryDependencies(cache: null, l2.EntryTime);
+        _freshness ??= FreshnessRule.Create(context.HttpContext.RequestServices, l2.EntryTime);
+        CurrentFreshness.Value = _freshness;
+        page.Reads = new EntryDependencies(cache: null, _freshness);
         var scope = FactoryScope.Enter(cache: this, keys: [], page.Reads);
         scope.IsTracking = () => context is { EnableOutputCaching: true, AllowCacheStorage: true }
             && !OptOut.AppliesTo(context);
@@ -58,7 +67,8 @@ internal sealed class PageTrackingPolicy(L2Cache l2, DependencyReporter notices,
 
         page.Inherited = page.Reads?.Combine() ?? Dependency.None;
         if (page.Inherited.Notice is { } notice) notices.Report(context.HttpContext.Request.Path, notice);
-        bool isExpired = page.Inherited.ExpiresAt <= l2.EntryTime.Now;
+        long now = l2.EntryTime.Now;
+        bool isExpired = page.Inherited.ExpiresAt <= now || _freshness?.Allows(page.Inherited.Reads, now) is false;
         if (isExpired || IsRemoved(page, context.Tags)) context.AllowCacheStorage = false;
         return default;
     }

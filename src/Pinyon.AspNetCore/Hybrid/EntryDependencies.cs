@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid;
@@ -12,8 +13,8 @@ namespace Pinyon.AspNetCore.Hybrid;
 /// was removed earlier during the run. The models are TxCache (Ports et al., OSDI 2010) and Drupal's cache tags.
 /// </remarks>
 /// <param name="cache">Identifies the <c>HybridCache</c> that runs the factory, or is null for a page.</param>
-/// <param name="entryTime">The clock by which entries expire.</param>
-internal sealed class EntryDependencies(object? cache, MonotonicTime entryTime)
+/// <param name="freshness">Provides the clock by which entries expire, and the state of the tables.</param>
+internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
 {
     private readonly Lock _lock = new();
     private readonly SortedSet<string> _tags = new(StringComparer.Ordinal);
@@ -27,7 +28,10 @@ internal sealed class EntryDependencies(object? cache, MonotonicTime entryTime)
     public object? Cache => cache;
 
     /// <summary>The current time, on the clock of <see cref="Dependency.ExpiresAt"/>.</summary>
-    public long Now => entryTime.Now;
+    public long Now => freshness.Clock.Now;
+
+    /// <summary>The <see cref="ITableAccountant.Positions"/> from before any snapshot of the factory, or null.</summary>
+    public object? TablePositions { get; } = freshness.Positions;
 
     /// <summary>The system time at which the factory was called.</summary>
     public DateTimeOffset StartedAt { get; set; } = DateTimeOffset.MaxValue;
@@ -136,6 +140,9 @@ internal readonly record struct Dependency(string[] Tags, long ExpiresAt = long.
     /// <summary>Data that is stale or cannot be cached, so that a result of it must not be cached either.</summary>
     public static Dependency Uncacheable => new(Tags: [], ExpiresAt: 0);
 
+    /// <summary>The queries that have read the data, or null if it does not stem from a database.</summary>
+    public TableReads? Reads { get; init; }
+
     /// <summary>Says why a result of the data is not cached or is invalidated often, or is null.</summary>
     public DependencyNotice? Notice { get; init; }
 
@@ -146,9 +153,10 @@ internal readonly record struct Dependency(string[] Tags, long ExpiresAt = long.
     public static Dependency Unshareable(string cause, string message) =>
         Uncacheable with { Notice = new DependencyNotice(NoticeEffect.NotCached, cause, message) };
 
-    /// <summary>Returns these tags with the earlier expiration and the more severe notice of the two.</summary>
+    /// <summary>Returns these tags with the earlier expiration, the more severe notice and all reads.</summary>
     public Dependency LimitedBy(in Dependency other) => new(Tags, Math.Min(ExpiresAt, other.ExpiresAt))
     {
+        Reads = TableReads.Combine(Reads, other.Reads),
         Notice = other.IsUnshareable && !IsUnshareable ? other.Notice : Notice ?? other.Notice,
     };
 }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 
 namespace Pinyon;
 
@@ -89,6 +90,9 @@ public sealed class PinyonEntryContext
     /// <summary>The tags of the previous value, in the form in which they are stored.</summary>
     internal string[] StaleTags { get; init; } = [];
 
+    /// <summary>The tables of the previous value, dated to the factory's start, or null if it has none.</summary>
+    internal TableReads? StaleReads { get; init; }
+
     /// <summary>Whether the factory has obtained the previous value from <see cref="NotModified{T}"/>.</summary>
     internal bool UsesStaleValue { get; private set; }
 
@@ -129,6 +133,7 @@ public sealed class PinyonEntryContext
     internal Dependency CombineDependencies()
     {
         Dependency combined = Dependencies?.Combine() ?? Dependency.None;
+        if (UsesStaleValue) combined = combined with { Reads = TableReads.Combine(combined.Reads, StaleReads) };
         return IgnoreDependencies && !combined.IsUnshareable ? Dependency.None : combined;
     }
 }

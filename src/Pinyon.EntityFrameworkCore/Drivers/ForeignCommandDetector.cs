@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Transactions;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Contexts;
 using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
@@ -94,14 +95,16 @@ internal static class ForeignCommandDetector
         if (Factory is not { } factory || !IsCommand(activity.Source, activity.OperationName)) return;
 
         EnterAmbientTransaction(factory);
-        activity.SetCustomProperty(ReadProperty, (factory, factory.BeginRead(OpenReader)));
+        activity.SetCustomProperty(
+            ReadProperty, new RunningCommand(factory, factory.BeginRead(OpenReader), factory.Now));
     }
 
     // The drivers describe a command only after its activity has started. MySqlConnector has two sets of tag names.
     private static void OnStopped(Activity activity)
     {
-        if (activity.GetCustomProperty(ReadProperty) is not (EntryDependencies factory, PendingRead read)) return;
+        if (activity.GetCustomProperty(ReadProperty) is not RunningCommand command) return;
 
+        EntryDependencies factory = command.Factory;
         string? database = Find("db.namespace", "db.name");
         if (int.TryParse(Find("db.npgsql.connection_id", "db.connection_id"), null, out int process))
         {
@@ -119,7 +122,9 @@ internal static class ForeignCommandDetector
             }
         }
 
-        read.Complete(Describe(factory, database, Find("db.query.text", "db.statement"), hasTimeParameter: false));
+        Dependency described =
+            Describe(factory, database, Find("db.query.text", "db.statement"), hasTimeParameter: false);
+        command.Read.Complete(described with { Reads = new TableReads(command.StartedAt, Stamps: []) });
 
         string? Find(string tag, string alternative) =>
             (activity.GetTagItem(tag) ?? activity.GetTagItem(alternative))?.ToString();
@@ -173,7 +178,11 @@ internal static class ForeignCommandDetector
         if (sql is not null) ReturnedEntities.Of(factory).AddCommand(sql);
         bool readsClock = hasTimeParameter || sql is null || FootprintRecorder.ChangesWithTime(sql);
         long expiresAt = DatabaseClock.GetExpiration(readsClock, factory);
-        return new Dependency([names.WholeDatabase, names.AnyTable], expiresAt) { Notice = Notice };
+        return new Dependency([names.WholeDatabase, names.AnyTable], expiresAt)
+        {
+            Notice = Notice,
+            Reads = new TableReads(factory.Now, Stamps: []),
+        };
     }
 
     private static bool HasAmbientTransaction()
@@ -187,6 +196,8 @@ internal static class ForeignCommandDetector
             return true; // The scope is complete, but has not committed yet.
         }
     }
+
+    private sealed record RunningCommand(EntryDependencies Factory, PendingRead Read, long StartedAt);
 
     /// <summary>Ends the effect of <see cref="Suppress"/>.</summary>
     internal readonly struct Suppression(bool isActive) : IDisposable

@@ -7,6 +7,7 @@ using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -65,7 +66,10 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
         if (unread.Count == 0) return Dependency.None;
 
         string[] tags = [.. unread.SelectMany(GetCoverages).SelectMany(coverage => coverage.GetTableTags())];
-        return new Dependency(tags, DatabaseClock.GetExpiration(readsClock: true, reads));
+        return new Dependency(tags, DatabaseClock.GetExpiration(readsClock: true, reads))
+        {
+            Reads = new TableReads(reads.Now, Stamps: []),
+        };
 
         EntityCoverage[] GetCoverages(IEntityType type) => coverages.TryGetValue(type, out EntityCoverage[]? known)
             ? known

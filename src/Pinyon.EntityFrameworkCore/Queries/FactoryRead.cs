@@ -4,6 +4,7 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -26,6 +27,7 @@ internal sealed class FactoryRead
     private readonly DbContext _context;
     private readonly string _generatedSql;
     private readonly ResourceUse? _use;
+    private readonly TableReads _reads;
     private string _sentSql;
     private bool _hasTimeParameter;
     private bool _isInTransaction;
@@ -53,6 +55,7 @@ internal sealed class FactoryRead
         _use = use;
         _hasTimeParameter = parameters?.Values.Any(TimeParameterDetector.HasFraction) is true;
         _factory = factory;
+        _reads = new TableReads(factory.Now, Stamps: []);
         _context = context;
         _generatedSql = _sentSql = sql;
         _footprint = FootprintRecorder.Find(sql);
@@ -148,7 +151,7 @@ internal sealed class FactoryRead
 
         if (_footprint.Reads is null) _footprint.AddReturned(_factory, _sentSql);
         _footprint.AddTags(_factory, new DatabaseTags(connection.Database), _values!);
-        _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt });
+        _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt, Reads = _reads });
     }
 
     // Examines the transaction and the clock, and returns the dependency that covers any result.
@@ -158,7 +161,7 @@ internal sealed class FactoryRead
         _transaction = _context.Database.CurrentTransaction;
         _expiresAt = DatabaseClock.GetExpiration(_footprint.ReadsClock || _hasTimeParameter, _factory);
         string[] tags = _footprint.GetTableTags(new DatabaseTags(connection.Database));
-        if (!_isInTransaction) return new Dependency(tags, _expiresAt);
+        if (!_isInTransaction) return new Dependency(tags, _expiresAt) { Reads = _reads };
 
         var unproven = Dependency.Unshareable(
             "transaction",

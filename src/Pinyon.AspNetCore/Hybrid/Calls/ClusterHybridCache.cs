@@ -4,6 +4,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
@@ -57,6 +58,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         var tiers = new TieredReader(_l1, l2, serializer, _events)
         {
             MaxOutageStaleness = EntryLifetime.ToMilliseconds(options.MaxOutageStaleness, 0),
+            Freshness = FreshnessRule.Create(services, l2.EntryTime),
         };
         _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token)
         {

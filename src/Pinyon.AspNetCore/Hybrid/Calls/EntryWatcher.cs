@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Microsoft.Extensions.Primitives;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
@@ -64,6 +65,7 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
         var request = new L2Request(key, IsForL1: true) { IsRepeated = true };
         try
         {
+            long sentAt = _tiers.Now;
             L2Result result = await _tiers.L2.ReadAsync(request, cancellationToken);
             EntryMarker? expired = result.IsExpired ? EntryMarker.TryRead(result, _tiers.Now) : null;
             if (result.Entry is null || expired is not null)
@@ -77,6 +79,9 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
 
             return result is { Entry: { } entry, ChangeToken: { } changeToken, IsExpired: false }
                 ? new Watch(request with { Copy = (entry.Version, entry.Flags) }, changeToken, _tiers)
+                {
+                    Reads = FindReads(entry, sentAt),
+                }
                 : null;
         }
         catch (CacheException exception)
@@ -86,6 +91,13 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
             return new Watch(request, _tiers.L2.CreateChangeToken(key, version, tags, _tiers.NodeTime), _tiers);
         }
     }
+
+    private TableReads? FindReads(in CacheEntry entry, long sentAt) =>
+        components.TracksDependencies
+        && PayloadHeader.TryRead(entry.Bytes, out PayloadHeader header, out _)
+        && header is { IsMarker: false, ReloadInfo: { IsStale: false, Reads: { } reads } }
+            ? reads.Shift(sentAt + TimeMath.ToMilliseconds(entry.TimeToLive))
+            : null;
 
     private async Task CheckPeriodicallyAsync()
     {
@@ -141,9 +153,13 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
 
         public EntryChangeToken ChangeToken { get; set; } = changeToken!;
 
+        /// <inheritdoc cref="L1Entry.Reads"/>
+        public TableReads? Reads { get; init; }
+
         /// <summary>Whether the entry counts as unchanged. A confirmation can make this true again.</summary>
-        public bool IsCurrent =>
-            !_hasChanged && (ChangeToken.IsValid(tiers.NodeTime, tiers.Now) || tiers.IsUsableInOutage(ChangeToken));
+        public bool IsCurrent => !_hasChanged
+            && (ChangeToken.IsValid(tiers.NodeTime, tiers.Now) || tiers.IsUsableInOutage(ChangeToken))
+            && (Reads is null || tiers.Freshness.Allows(Reads, tiers.Now));
 
         public bool HasChanged
         {

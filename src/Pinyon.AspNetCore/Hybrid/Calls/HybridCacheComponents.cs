@@ -45,7 +45,7 @@ internal sealed record HybridCacheComponents(
     }
 
     /// <summary>Returns empty dependencies for one run of a factory, or null if this cache tracks none.</summary>
-    public EntryDependencies? CreateDependencies() => TracksDependencies ? new(this, Tiers.L2.EntryTime) : null;
+    public EntryDependencies? CreateDependencies() => TracksDependencies ? new(this, Tiers.Freshness) : null;
 
     /// <summary>Returns the dependencies of the factory that is about to read an entry of this cache, if any.</summary>
     public EntryDependencies? BeginNestedRead()

@@ -236,6 +236,7 @@ internal sealed class HybridLoadOperation<T>(
                 HasStaleValue = true,
                 StaleValue = value,
                 StaleTags = last.Tags,
+                StaleReads = last.Reads is { } reads ? reads with { FirstQueryAt = _tiers.Now } : null,
                 ETag = last.ETag,
                 LastModified = last.LastModified,
             }

@@ -78,11 +78,7 @@ internal sealed class LoadResultWriter<T>(
     {
         long now = _tiers.Now;
         long remaining = marker.ExpiresAt - now + (lifetime.ReloadInfo?.FailSafePeriod ?? 0);
-        lifetime = lifetime with
-        {
-            TimeToLive = Math.Clamp(remaining, 0, lifetime.TimeToLive),
-            Tags = TagList.Fit([.. marker.Tags, .. lifetime.Tags]),
-        };
+        lifetime = lifetime.Shorten(remaining) with { Tags = TagList.Fit([.. marker.Tags, .. lifetime.Tags]) };
         SerializedValue<T> serialized = Serialize(call, value, lifetime, now);
         (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
         Dependency dependency = GetDependency(call, serialized, lifetime, isCacheable: item is not null);
@@ -132,10 +128,10 @@ internal sealed class LoadResultWriter<T>(
         HybridCall call, in SerializedValue<T> serialized, in EntryLifetime lifetime, bool isCacheable)
     {
         if (serialized.IsPrivate) return PrivateValue.Dependency with { Tags = lifetime.Tags };
-        if (!isCacheable) return Dependency.Uncacheable with { Tags = lifetime.Tags };
-        return serialized.Entry is { } entry
-            ? _tiers.GetDependency(call, entry)
-            : new Dependency(lifetime.Tags, _tiers.Now + lifetime.FreshPeriod);
+        if (isCacheable && serialized.Entry is { } entry) return _tiers.GetDependency(call, entry);
+
+        long expiresAt = isCacheable ? _tiers.Now + lifetime.FreshPeriod : 0;
+        return new Dependency(lifetime.Tags, expiresAt) { Reads = dependencies?.Combine().Reads };
     }
 
     // Returns whether the key's owner has stored the value. In an outage, the value is still stored in L1.

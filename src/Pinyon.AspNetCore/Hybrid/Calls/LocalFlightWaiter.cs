@@ -113,9 +113,10 @@ internal sealed class LocalFlightWaiter<T>(
             return null;
         }
 
-        // One of the waiting callers runs its own factory if the load has failed without its initiator, or if a batch
-        // factory had no value for the key.
-        bool needsOtherFactory = result.HasFailedAsOrphan || (result.IsOmitted && _call.Batch is null);
+        // One of the waiting callers runs its own factory if the load has failed without its initiator, if a batch
+        // factory had no value for the key, or if the load's queries were already too old when this caller arrived.
+        bool isTooOld = !components.Tiers.Freshness.Allows(result.Dependency.Reads, _call.CalledAt);
+        bool needsOtherFactory = result.HasFailedAsOrphan || isTooOld || (result.IsOmitted && _call.Batch is null);
         _hasWaitedForOrphan |= result.HasFailedAsOrphan;
         if (needsOtherFactory) _flight = null;
         return needsOtherFactory ? null : copy;

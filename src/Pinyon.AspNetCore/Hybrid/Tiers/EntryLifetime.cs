@@ -64,6 +64,7 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
                 : new EntryReloadInfo(failSafePeriod, refreshPeriod, storedTags)
                 {
                     IsTracked = call.TracksDependencies,
+                    Reads = inherited.Reads?.Shift(-(now + freshPeriod + failSafePeriod)),
                     ETag = context?.ETag,
                     LastModified = context?.LastModified,
                 });
@@ -81,6 +82,15 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
             remaining,
             reloadInfo.Tags,
             reloadInfo with { FailSafePeriod = Math.Max(0, remaining - throttle), RefreshPeriod = 0, IsStale = true });
+    }
+
+    /// <summary>Returns this lifetime with a time to live of at most <paramref name="maxTimeToLive"/>.</summary>
+    public EntryLifetime Shorten(long maxTimeToLive)
+    {
+        long timeToLive = Math.Clamp(maxTimeToLive, 0, TimeToLive);
+        EntryReloadInfo? info =
+            ReloadInfo is null ? null : ReloadInfo with { Reads = ReloadInfo.Reads?.Shift(TimeToLive - timeToLive) };
+        return new EntryLifetime(timeToLive, Tags, info);
     }
 
     public static long ToMilliseconds(TimeSpan? time, long defaultValue) =>

@@ -1,3 +1,5 @@
+using Pinyon.AspNetCore.Hybrid.Freshness;
+
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
 /// <summary>
@@ -16,6 +18,9 @@ internal sealed record EntryReloadInfo(long FailSafePeriod, long RefreshPeriod, 
 {
     /// <summary>Whether the entry was written by a cache that tracks dependencies.</summary>
     public bool IsTracked { get; init; }
+
+    /// <summary>The value's queries, dated from the entry's removal, or null if the value has none.</summary>
+    public TableReads? Reads { get; init; }
 
     /// <summary>Whether the value had expired, and fail-safe has stored it again.</summary>
     public bool IsStale { get; init; }

@@ -18,6 +18,12 @@ internal sealed record HybridCall(string KeyText, CacheKey Key, PinyonEntryOptio
     /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
     public bool TracksDependencies { get; init; }
 
+    /// <summary>
+    /// The time of the call's first lookup, on the clock by which entries expire, or 0 before it. The age of a value
+    /// counts at this time, so that even a slow load serves the callers that have waited for it.
+    /// </summary>
+    public long CalledAt { get; set; }
+
     /// <summary>Whether the call starts its own load, because it could not use another caller's result.</summary>
     public bool StartsOwnLoad { get; init; }
 

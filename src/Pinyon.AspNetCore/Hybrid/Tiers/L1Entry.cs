@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.NearCaching;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
@@ -21,6 +22,10 @@ internal abstract class L1Entry
     private const long RefreshRetryMilliseconds = 1000;
 
     private long _refreshAt;
+
+    /// <summary><see cref="RetainedUntil"/>, or the earlier time at which the <see cref="Reads"/> need a check.</summary>
+    private long _uncheckedUntil;
+
     private volatile EntryChangeToken? _changeToken;
 
     /// <summary>Creates an L1 entry, and computes its size and expiration times.</summary>
@@ -45,11 +50,17 @@ internal abstract class L1Entry
         long localLifetime = EntryLifetime.ToMilliseconds(call.Options.LocalCacheExpiration, FailSafeEndsAt);
         RetainedUntil = Math.Min(FailSafeEndsAt, now + localLifetime + (reloadInfo?.FailSafePeriod ?? 0));
         _refreshAt = ExpiresAt - (reloadInfo?.RefreshPeriod ?? 0);
+        bool obeysBound = call.TracksDependencies && reloadInfo is { IsStale: false };
+        Reads = obeysBound ? reloadInfo!.Reads?.Shift(FailSafeEndsAt) : null;
+        _uncheckedUntil = Reads is null ? RetainedUntil : 0;
     }
 
     public string Key { get; }
 
     public EntryReloadInfo? ReloadInfo { get; }
+
+    /// <summary>The queries by which the <see cref="FreshnessRule"/> judges the entry, or null if it does not.</summary>
+    public TableReads? Reads { get; }
 
     /// <summary>The number of bytes that this entry counts towards the size limit of the L1 cache.</summary>
     public long Size { get; }
@@ -109,7 +120,10 @@ internal abstract class L1Entry
     /// <inheritdoc cref="IsCurrent" path="/param"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsHit(long nodeTime, long now) =>
-        IsCurrent(nodeTime, now) && now < _refreshAt && now < ExpiresAt && now < RetainedUntil;
+        IsCurrent(nodeTime, now) && now < _refreshAt && now < ExpiresAt && now < _uncheckedUntil;
+
+    /// <summary>Lets the fast path serve the entry until a time that the <see cref="FreshnessRule"/> has set.</summary>
+    public void ServeUntil(long time) => Volatile.Write(ref _uncheckedUntil, Math.Min(time, RetainedUntil));
 
     /// <summary>
     /// Returns true if the entry is known not to have been overwritten or removed, so that the key's owner need not be

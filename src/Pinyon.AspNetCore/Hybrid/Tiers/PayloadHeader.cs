@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
@@ -20,9 +21,14 @@ internal readonly record struct PayloadHeader(
     //
     //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed with Brotli,
     //                 8 = the payload is the marker of a local-only object, and has no value,
-    //                 16 = fail-safe has stored an expired value again, 32 = the tags include the dependencies
+    //                 16 = fail-safe has stored an expired value again, 32 = the tags include the dependencies,
+    //                 64 = the ETag field has queries, and a factory can receive the ETag
     //   length        the length of the value after decompression; present only if the value is compressed
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
+    //   ETag          a string, whose bytes may begin with: 0xFF | has queries u8 | if so, the TableReads
+    //
+    // The queries are in the ETag field because the previous release ignores it unless a factory receives the ETag. That
+    // release thus reads all other entries, and refuses these for their flag.
     //
     // Numbers are little-endian. A string is an i32 length followed by its bytes. The fail-safe and refresh periods are
     // measured backwards from the entry's removal, which the key's owner tracks, so the wall clocks of the nodes need
@@ -34,6 +40,10 @@ internal readonly record struct PayloadHeader(
     private const byte MarkerFlag = 8;
     private const byte StaleFlag = 16;
     private const byte TrackedFlag = 32;
+    private const byte ExtendedETagFlag = 64;
+
+    /// <summary>Begins an ETag field with queries. UTF-8 never has this byte.</summary>
+    private const byte ReadsPrefix = 0xFF;
 
     /// <summary>The length of the value after decompression in bytes, or 0 if the value is not compressed.</summary>
     public int DecompressedLength { get; init; }
@@ -54,7 +64,7 @@ internal readonly record struct PayloadHeader(
         value = default;
         var reader = new SequenceReader<byte>(new(payload));
         if (!reader.IsNext(Signature, advancePast: true)) return false;
-        if (!reader.TryRead(out byte flags) || flags >= TrackedFlag << 1) return false;
+        if (!reader.TryRead(out byte flags) || flags >= ExtendedETagFlag << 1) return false;
         if (!reader.TryReadLittleEndian(out int formatId)) return false;
         if (!reader.TryReadLittleEndian(out int typeId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
@@ -76,10 +86,13 @@ internal readonly record struct PayloadHeader(
 
     public void Write(IBufferWriter<byte> target)
     {
+        bool describesReads =
+            ReloadInfo is { IsTracked: true } && (ReloadInfo.Reads is not null || MayNameTable(ReloadInfo.Tags));
         int flags = (IsNull ? NullFlag : 0)
             | (ReloadInfo is null ? 0 : ReloadInfoFlag)
             | (ReloadInfo is { IsStale: true } ? StaleFlag : 0)
             | (ReloadInfo is { IsTracked: true } ? TrackedFlag : 0)
+            | (describesReads && ReloadInfo!.OffersStaleValue ? ExtendedETagFlag : 0)
             | (IsMarker ? MarkerFlag : 0)
             | (DecompressedLength == 0 ? 0 : CompressedFlag);
         target.Write(Signature);
@@ -93,7 +106,8 @@ internal readonly record struct PayloadHeader(
         Write(target, ReloadInfo.FailSafePeriod, sizeof(long));
         Write(target, ReloadInfo.RefreshPeriod, sizeof(long));
         Write(target, ReloadInfo.LastModified?.UtcTicks ?? 0, sizeof(long));
-        WriteString(target, ReloadInfo.ETag ?? "");
+        if (describesReads) WriteReadsAndETag(target, ReloadInfo.Reads, ReloadInfo.ETag ?? "");
+        else WriteString(target, ReloadInfo.ETag ?? "");
         Write(target, ReloadInfo.Tags.Length, sizeof(byte));
         foreach (string tag in ReloadInfo.Tags) WriteString(target, tag);
     }
@@ -103,7 +117,12 @@ internal readonly record struct PayloadHeader(
         if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long failSafePeriod)) return null;
         if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long refreshPeriod)) return null;
         if (!TryRead(ref reader, DateTimeOffset.MaxValue.UtcTicks, out long modified)) return null;
-        if (ReadString(ref reader) is not { } etag) return null;
+        if (!TryReadField(ref reader, out ReadOnlySequence<byte> etagField)) return null;
+        var etag = new SequenceReader<byte>(etagField);
+        bool describesReads = etag.IsNext(ReadsPrefix, advancePast: true);
+        bool hasReads = describesReads && !etag.IsNext(0, advancePast: true);
+        TableReads? reads = hasReads && etag.IsNext(1, advancePast: true) ? TableReads.TryRead(ref etag) : null;
+        if (hasReads && reads is null) return null;
         if (!reader.TryRead(out byte count)) return null;
 
         var tags = new string[count];
@@ -113,7 +132,8 @@ internal readonly record struct PayloadHeader(
         {
             IsStale = (flags & StaleFlag) != 0,
             IsTracked = (flags & TrackedFlag) != 0,
-            ETag = etag.Length == 0 ? null : etag,
+            Reads = !describesReads && MayNameTable(tags) ? TableReads.OfUnknownAge : reads,
+            ETag = etag.End ? null : Encoding.UTF8.GetString(etag.UnreadSequence),
             LastModified = modified == 0 ? null : new DateTimeOffset(modified, TimeSpan.Zero),
         };
     }
@@ -121,10 +141,27 @@ internal readonly record struct PayloadHeader(
     private static bool TryRead(ref SequenceReader<byte> reader, long max, out long number) =>
         reader.TryReadLittleEndian(out number) && number >= 0 && number <= max;
 
+    // In an entry of the previous release, only the tags reveal a query. Combined tags may hide the tags of one.
+    private static bool MayNameTable(string[] tags) =>
+        Array.Exists(tags, static tag => tag.StartsWith('\0') || tag.StartsWith("db:", StringComparison.Ordinal));
+
+    private static bool TryReadField(ref SequenceReader<byte> reader, out ReadOnlySequence<byte> bytes)
+    {
+        bytes = default;
+        return reader.TryReadLittleEndian(out int length) && length >= 0 && reader.TryReadExact(length, out bytes);
+    }
+
     private static string? ReadString(ref SequenceReader<byte> reader) =>
-        reader.TryReadLittleEndian(out int length) && length >= 0 && reader.TryReadExact(length, out var text)
-            ? Encoding.UTF8.GetString(text)
-            : null;
+        TryReadField(ref reader, out ReadOnlySequence<byte> text) ? Encoding.UTF8.GetString(text) : null;
+
+    private static void WriteReadsAndETag(IBufferWriter<byte> target, TableReads? reads, string etag)
+    {
+        ReadOnlySpan<byte> prefix = [ReadsPrefix, reads is null ? (byte)0 : (byte)1];
+        Write(target, prefix.Length + (reads?.Length ?? 0) + Encoding.UTF8.GetByteCount(etag), sizeof(int));
+        target.Write(prefix);
+        reads?.Write(target);
+        Encoding.UTF8.GetBytes(etag, target);
+    }
 
     private static void WriteString(IBufferWriter<byte> target, string text)
     {

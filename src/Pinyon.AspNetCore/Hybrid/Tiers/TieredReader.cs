@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.NearCaching;
@@ -24,6 +25,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// <summary>Whether this instance reaches no server, and may use its L1 cache without them.</summary>
     public bool IsInOutage => MaxOutageStaleness > 0 && l2.IsDisconnected;
 
+    public required FreshnessRule Freshness { get; init; }
+
     public L1Cache L1 => l1;
 
     public L2Cache L2 => l2;
@@ -40,8 +43,36 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// Looks up a key in the L1 cache and, if necessary, at the key's owner. A failed request to the owner is reported
     /// in the result instead of being thrown.
     /// </summary>
+    public ValueTask<TieredLookupResult<T>> LookupAsync<T>(
+        HybridCall call, bool isRepeated, bool wantsLoadLease, CancellationToken cancellationToken) =>
+        call.TracksDependencies
+            ? FindFreshAsync<T>(call, isRepeated, wantsLoadLease, cancellationToken)
+            : FindAsync<T>(call, isRepeated, wantsLoadLease, cancellationToken);
+
+    /// <summary>Looks up a key, and expires an entry that the <see cref="FreshnessRule"/> refuses.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<TieredLookupResult<T>> LookupAsync<T>(
+    private async ValueTask<TieredLookupResult<T>> FindFreshAsync<T>(
+        HybridCall call, bool isRepeated, bool wantsLoadLease, CancellationToken cancellationToken)
+    {
+        if (call.CalledAt == 0) call.CalledAt = Now;
+        while (true)
+        {
+            TieredLookupResult<T> result = await FindAsync<T>(call, isRepeated, wantsLoadLease, cancellationToken);
+            if (result is not { IsHit: true, Entry: { Reads: { } reads } entry }) return result;
+
+            long until = await Freshness.GetServedUntilAsync(reads, call.CalledAt, cancellationToken);
+            entry.ServeUntil(until);
+            if (call.CalledAt < until) return result;
+
+            // An entry that exists only in L1 may have hidden one of the cluster.
+            entry.Expire();
+            if (entry.Private is not null) continue;
+            return result with { Kind = IsInOutage ? HybridCacheEventKind.ClusterFailed : HybridCacheEventKind.Miss };
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<TieredLookupResult<T>> FindAsync<T>(
         HybridCall call, bool isRepeated, bool wantsLoadLease, CancellationToken cancellationToken)
     {
         // 1. Use the L1 entry if it is known to be up to date.
@@ -101,6 +132,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     {
         entry.Confirm(changeToken, isExpired: false);
         entry.Version = version;
+        if (entry.Reads is { } reads) entry.ServeUntil(Freshness.GetServedUntil(reads, reads.FirstQueryAt));
         if (call.WritesL1) l1.Put(entry);
         else l1.Remove(l1.Find(call.KeyText));
     }
@@ -130,7 +162,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         bool isBeingRemoved = entry.Private is not null
             && l2.CreateChangeToken(call.Key, entry.Version, info.Tags, NodeTime) is { IsInvalidated: true };
         bool isStale = info.IsStale || isBeingRemoved || IsInOutage;
-        return new Dependency(info.Tags, isStale ? 0 : entry.ExpiresAt);
+        return new Dependency(info.Tags, isStale ? 0 : entry.ExpiresAt) { Reads = entry.Reads };
     }
 
     private static TieredLookupResult<T> Miss<T>(ulong version) =>
