@@ -1,5 +1,6 @@
 using System.Globalization;
 using Npgsql;
+using Pinyon.EntityFrameworkCore.Counters;
 
 namespace Pinyon.EntityFrameworkCore.PostgreSql;
 
@@ -139,6 +140,10 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
         _source = NpgsqlDataSource.Create(settings);
         return settings.ConnectionString;
     }
+
+    /// <summary>Returns the text by which accounting identifies the database.</summary>
+    public Task<string?> GetIdentityAsync(CancellationToken token) =>
+        QueryAsync<string>($"SELECT {CounterReader.DatabaseIdentity}", [], token);
 
     /// <summary>Returns the SQL that lets the listener's role use replication.</summary>
     public Task<string?> GetReplicationGrantAsync(CancellationToken token) =>

@@ -69,6 +69,12 @@ internal sealed record ListenerStatus(
 {
     /// <summary>Whether the holder is stopping or has failed, so that another instance should take the lease.</summary>
     public bool IsResigning { get; init; }
+
+    /// <summary>The identity of the followed database, or null unless the holder is at most seconds behind.</summary>
+    public string? CurrentDatabase { get; init; }
+
+    /// <summary>A hash of the names of the tables that the holder has checked, which a deployment can change.</summary>
+    public ulong TableChecksum { get; init; }
 }
 
 [JsonSerializable(typeof(ListenerStatus))]

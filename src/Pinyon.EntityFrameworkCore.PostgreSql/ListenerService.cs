@@ -1,13 +1,15 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Pinyon.EntityFrameworkCore.Accounting;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.PostgreSql;
 
 /// <summary>Runs a <see cref="LogFollower"/> while this instance holds the <see cref="ListenerLease"/>.</summary>
 internal sealed class ListenerService(
-    FollowedDatabase database, CacheGroup group, ChangeInvalidator invalidator, ILogger logger)
+    FollowedDatabase database, CacheGroup group, ChangeInvalidator invalidator, MonitorHost? accounting, ILogger logger)
     : BackgroundService, IHealthCheck
 {
     // A new slot sees only later commits. Its follower therefore invalidates the whole database, unless the previous
@@ -28,6 +30,10 @@ internal sealed class ListenerService(
 
     private readonly ListenerLease _lease = new(group, database.LeaseKey);
     private readonly TimeProvider _time = group.Api.L2.TimeProvider;
+    private readonly HashSet<string> _tables = [.. database.Tables.Select(each => TableCatalog.Normalize(each.Name))];
+    private readonly ulong _tableChecksum =
+        StableHash.OfName(string.Join(' ', database.Tables.Select(each => each.SchemaQualifiedName)));
+
     private string? _loggedProblem = StartProblem;
 
     public async Task<HealthCheckResult> CheckHealthAsync(
@@ -53,7 +59,7 @@ internal sealed class ListenerService(
         {
             try
             {
-                (ListenerStatus? holder, WriteCondition ifUnchanged) = await _lease.ReadAsync(stoppingToken);
+                (ListenerStatus? holder, WriteCondition ifUnchanged) = await ReadLeaseAsync(stoppingToken);
                 if (holder is null or { IsResigning: true }) await TryListenAsync(holder, ifUnchanged, stoppingToken);
             }
             catch (Exception exception) when (exception is CacheException or OperationCanceledException)
@@ -65,8 +71,26 @@ internal sealed class ListenerService(
         }
     }
 
-    private static ListenerStatus GetStatus(LogFollower follower) =>
-        new(follower.SlotName, follower.StartPosition, follower.LagBytes, follower.RetainedBytes, follower.Problem);
+    private ListenerStatus GetStatus(LogFollower follower) =>
+        new(follower.SlotName, follower.StartPosition, follower.LagBytes, follower.RetainedBytes, follower.Problem)
+        {
+            CurrentDatabase = follower.CurrentDatabase,
+            TableChecksum = _tableChecksum,
+        };
+
+    // Tables that a current holder follows need no counting. The holder's lag, the age of its status and the life of
+    // this confirmation add up to at most 13 seconds.
+    private async Task<(ListenerStatus? Holder, WriteCondition IfUnchanged)> ReadLeaseAsync(CancellationToken token)
+    {
+        long until = (accounting?.Clock.Now ?? 0) + DatabaseMonitor.ReadingLifetime;
+        (ListenerStatus? holder, WriteCondition ifUnchanged) = await _lease.ReadAsync(token);
+        if (holder is { CurrentDatabase: { } identity, Problem: null } && holder.TableChecksum == _tableChecksum)
+        {
+            accounting?.SetListened(this, new(CounterReader.GetDatabaseId(identity, database.Name), _tables, until));
+        }
+
+        return (holder, ifUnchanged);
+    }
 
     private async Task TryListenAsync(ListenerStatus? previous, WriteCondition ifUnchanged, CancellationToken stopping)
     {
@@ -117,7 +141,7 @@ internal sealed class ListenerService(
     {
         try
         {
-            (ListenerStatus? holder, WriteCondition ifUnchanged) = await _lease.ReadAsync(CancellationToken.None);
+            (ListenerStatus? holder, WriteCondition ifUnchanged) = await ReadLeaseAsync(CancellationToken.None);
             if (holder is not null && holder.SlotName != status.SlotName) return holder;
             await _lease.TryWriteAsync(status, ifUnchanged, CancellationToken.None);
         }

@@ -32,6 +32,7 @@ internal sealed class LogFollower(
 
     private static readonly TimeSpan MonitorInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxHealthyLag = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan MaxCurrentLag = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(50);
 
@@ -50,6 +51,13 @@ internal sealed class LogFollower(
 
     /// <summary>An earlier end of the server's log, and the time by which a healthy follower reaches it.</summary>
     private (ulong Position, Deadline Deadline) _goal;
+
+    /// <summary>
+    /// The timestamps from before the measurements of the current goal and of the one reached before.
+    /// </summary>
+    private long _goalMeasuredAt;
+    private long _reachedGoalMeasuredAt;
+    private string? _identity;
 
     public string SlotName { get; } = $"pinyon_{Guid.NewGuid():N}";
 
@@ -70,6 +78,14 @@ internal sealed class LogFollower(
 
     /// <summary>A sentence that says why changes can be missed and what to do, or null if none is known.</summary>
     public string? Problem { get; private set; }
+
+    /// <summary>
+    /// The database's identity, if all commits but those of the last seconds have removed their tags.
+    /// </summary>
+    public string? CurrentDatabase =>
+        HasCaughtUp && Problem is null && time.GetElapsedTime(Volatile.Read(ref _reachedGoalMeasuredAt)) < MaxCurrentLag
+            ? _identity
+            : null;
 
     /// <summary>Returns whether the tags of all commits up to <paramref name="position"/> have been removed.</summary>
     public bool HasInvalidatedUpTo(ulong position) =>
@@ -93,6 +109,7 @@ internal sealed class LogFollower(
             string primary = await inspector.SelectPrimaryAsync(token);
             PublicationVersion = await CheckSetupAsync(token);
             _replicationGrant = await inspector.GetReplicationGrantAsync(token);
+            _identity = await inspector.GetIdentityAsync(token);
             await using var connection = new LogicalReplicationConnection(primary);
             _connection = connection;
             connection.WalReceiverStatusInterval = MonitorInterval;
@@ -267,6 +284,7 @@ internal sealed class LogFollower(
     {
         // A temporary slot is never resumed, so the server need not retain any log that it has sent.
         _connection!.SetReplicationStatus(_connection.LastReceivedLsn);
+        long measuredAt = time.GetTimestamp();
         (ulong start, ulong end) = await inspector.GetRetainedLogAsync(SlotName, token);
         ulong position = UpdateInvalidatedPosition();
         LagBytes = Math.Max(0, (long)(end - position));
@@ -278,7 +296,13 @@ internal sealed class LogFollower(
                 + "or long transactions are usual.");
         }
 
-        if (position >= _goal.Position) _goal = (end, Deadline.After(MaxHealthyLag, time));
+        if (position >= _goal.Position)
+        {
+            Volatile.Write(ref _reachedGoalMeasuredAt, _goalMeasuredAt);
+            _goalMeasuredAt = measuredAt;
+            _goal = (end, Deadline.After(MaxHealthyLag, time));
+        }
+
         if (_isCacheFailing) return CacheProblem;
         return _goal.Deadline.Remaining > TimeSpan.Zero
             ? null

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Distributed;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.PostgreSql;
 using Pinyon.EntityFrameworkCore.Tags;
 using static Pinyon.PinyonBuilderEntityFrameworkCoreExtensions;
@@ -62,6 +63,7 @@ public static class PinyonBuilderPostgreSqlExtensions
                     database,
                     leases.GetGroup(provider),
                     provider.GetRequiredService<ChangeInvalidator>(),
+                    provider.GetRequiredService<TableAccountant>().Host,
                     provider.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.PostgreSql"))
                 : new IdleListener());
         services.AddSingleton(GetListener);

@@ -2,6 +2,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Entities;
 
 namespace Pinyon.EntityFrameworkCore;
@@ -21,9 +22,10 @@ internal sealed class ContextInstaller<TContext>(IEnumerable<ObservedContext> ob
 
         var transactions = serviceProvider.GetRequiredService<TransactionTracker>();
         var entities = serviceProvider.GetRequiredService<EntityInspector>();
+        var accountant = serviceProvider.GetRequiredService<TableAccountant>();
         optionsBuilder.AddInterceptors(transactions);
         ((IDbContextOptionsBuilderInfrastructure)optionsBuilder)
-            .AddOrUpdateExtension(new DependencyOptionsExtension(transactions, entities));
+            .AddOrUpdateExtension(new DependencyOptionsExtension(transactions, entities, accountant));
     }
 }
 

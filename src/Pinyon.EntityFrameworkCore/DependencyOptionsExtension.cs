@@ -9,6 +9,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Contexts;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
 
@@ -17,7 +18,9 @@ namespace Pinyon.EntityFrameworkCore;
 /// <summary>Installs the services that observe queries and saves in EF Core's internal service provider.</summary>
 /// <param name="transactions">The application's transaction tracker.</param>
 /// <param name="entities">The application's entity inspector.</param>
-internal sealed class DependencyOptionsExtension(TransactionTracker transactions, EntityInspector entities)
+/// <param name="accountant">The application's accountant.</param>
+internal sealed class DependencyOptionsExtension(
+    TransactionTracker transactions, EntityInspector entities, TableAccountant accountant)
     : IDbContextOptionsExtension
 {
     /// <summary>The database provider. EF Core always validates the options before it applies their services.</summary>
@@ -28,6 +31,8 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
     private TransactionTracker Transactions => transactions;
 
     private EntityInspector Entities => entities;
+
+    private TableAccountant Accountant => accountant;
 
     public void Validate(IDbContextOptions options)
     {
@@ -66,6 +71,7 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
         }
 
         ConnectionObserver.AddTo(services);
+        if (_provider.GetType().Name is "NpgsqlOptionsExtension") CommandObserver.AddTo(services);
         Decorate<IRelationalDatabaseFacadeDependencies>(services, static (inner, provider) => new GuardedDatabaseFacade(
             inner,
             GetContext(provider),
@@ -82,6 +88,7 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
         // All applications of a process share these services, so their own must come from each context's options.
         services.AddScoped(static provider => Find(provider).Transactions);
         services.AddScoped(static provider => Find(provider).Entities);
+        services.AddScoped(static provider => Find(provider).Accountant);
     }
 
     private static DependencyOptionsExtension Find(IServiceProvider provider) =>

@@ -7,6 +7,7 @@ using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Contexts;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
@@ -91,6 +92,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
         bool wasClosed = connection.Open();
+        using CommitProbe? probe = StartProbe(parameterObject);
         try
         {
             BeginRead(parameterObject, use)?.Abandon(); // A raw command can return data in output parameters.
@@ -99,7 +101,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         }
         finally
         {
-            CloseAndReportAsync(parameterObject, rowCount, wasClosed, isAsync: false).ThrowIfFailed();
+            CloseAndReportAsync(parameterObject, rowCount, probe, wasClosed, isAsync: false).ThrowIfFailed();
         }
     }
 
@@ -111,6 +113,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
         bool wasClosed = await parameterObject.Connection.OpenAsync(cancellationToken);
+        using CommitProbe? probe = StartProbe(parameterObject);
         try
         {
             BeginRead(parameterObject, use)?.Abandon();
@@ -119,7 +122,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         }
         finally
         {
-            await CloseAndReportAsync(parameterObject, rowCount, wasClosed, isAsync: true);
+            await CloseAndReportAsync(parameterObject, rowCount, probe, wasClosed, isAsync: true);
         }
     }
 
@@ -152,6 +155,17 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             ? new FactoryRead(factory, execution.Connection.Context, CommandText, execution.ParameterValues, use)
             : null;
 
+    // Raw SQL gets no further statement, because some statements, such as VACUUM, must be sent alone.
+    private CommitProbe? StartProbe(in RelationalCommandParameterObject execution)
+    {
+        if (execution.CommandSource is not (CommandSource.ExecuteUpdate or CommandSource.ExecuteDelete)) return null;
+        if (FootprintRecorder.Find(CommandText) is not { Target: { } target } footprint) return null;
+
+        var probe = CommitProbe.TryStart(execution.Connection);
+        probe?.AddTarget(target.Table.Name, footprint.Cascades);
+        return probe;
+    }
+
     private ObservedReader Observe(
         RelationalDataReader reader, FactoryRead? read, ResourceUse? use, in RelationalCommandParameterObject execution)
     {
@@ -164,13 +178,16 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
 
     // The row count is null after a failure or a cancellation, when the command may still have been applied.
     private Task CloseAndReportAsync(
-        RelationalCommandParameterObject execution, int? rowCount, bool wasClosed, bool isAsync)
+        RelationalCommandParameterObject execution, int? rowCount, CommitProbe? probe, bool wasClosed, bool isAsync)
     {
         // Migrate runs some commands at every start. Only a real migration writes a row, to its history table.
         bool hasNoEffect = execution.CommandSource is CommandSource.Migrations
             ? rowCount is not > 0
             : rowCount == 0 && FootprintRecorder.Find(CommandText).NeedsAffectedRows;
+        probe?.AddOwnRows(FootprintRecorder.Find(CommandText).Target!.Table.Name, rowCount ?? 0);
+        _changes?.Counted = probe?.GetRows();
         if (rowCount is null) _changes?.MarkUnconfirmed();
+        else TableAccountant.OnAnswer(execution.Connection);
         DbContext context = execution.Connection.Context;
         return context.GetService<TransactionTracker>()
             .CloseAndReportAsync(execution.Connection, hasNoEffect ? null : _changes, wasClosed, isAsync);

@@ -1,8 +1,11 @@
+using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Queries;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -23,6 +26,17 @@ internal sealed class ObservedReader : RelationalDataReader
 
     /// <summary>The factory's use of the context, which ends with this reader, or null outside factories.</summary>
     public ResourceUse? Use { get; set; }
+
+    public override void Initialize(
+        IRelationalConnection relationalConnection,
+        DbCommand command,
+        DbDataReader reader,
+        Guid commandId,
+        IRelationalCommandDiagnosticsLogger? logger)
+    {
+        base.Initialize(relationalConnection, command, reader, commandId, logger);
+        TableAccountant.OnAnswer(relationalConnection);
+    }
 
     public override bool Read()
     {

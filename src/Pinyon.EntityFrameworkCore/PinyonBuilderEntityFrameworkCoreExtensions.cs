@@ -4,15 +4,18 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Internal;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Configuration;
 using Pinyon.EntityFrameworkCore;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Contexts;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -63,6 +66,7 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         services.TryAddSingleton<EntityInspector>();
         services.TryAddSingleton<IValueInspector>(static provider => provider.GetRequiredService<EntityInspector>());
         services.TryAddSingleton<IDataModel>(static provider => provider.GetRequiredService<EntityInspector>());
+        AddAccountant(services);
         ObservePool<TContext>(services);
         services.AddSingleton(new ObservedContext(typeof(TContext))).TryAddEnumerable(
             ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(ContextInstaller<>)));
@@ -103,6 +107,16 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
     {
         builder.AddEntityFrameworkCore<TContext>().Services.Configure(configure);
         return builder;
+    }
+
+    private static void AddAccountant(IServiceCollection services)
+    {
+        if (services.Any(service => service.ServiceType == typeof(TableAccountant))) return;
+
+        services.AddSingleton<TableAccountant>()
+            .AddSingleton<ITableAccountant>(static provider => provider.GetRequiredService<TableAccountant>())
+            .AddHostedService(static provider => provider.GetRequiredService<TableAccountant>())
+            .AddHealthChecks().AddCheck<TableAccountant>(TableAccountant.HealthCheckName, HealthStatus.Degraded);
     }
 
     private static void AnnounceTrackingCaches(PinyonOptions node)

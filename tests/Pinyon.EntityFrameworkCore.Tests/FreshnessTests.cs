@@ -143,6 +143,49 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
         }
     }
 
+    // Entries age by the test's clock. A change of another program stands for a lost removal or a killed writer too,
+    // because both leave a commit without a removal and without a report.
+    [Theory]
+    [MemberData(nameof(Runs))]
+    public async Task Nothing_is_stale_beyond_the_bound_among_foreign_changes(DatabaseKind kind, int seed)
+    {
+        var clock = new FakeTimeProvider();
+        string? connection = await databases.NewAsync(kind);
+        await using Shop shop =
+            await Shop.StartAsync(connection, 3, pinyon => pinyon.Services.AddSingleton<TimeProvider>(clock));
+        await shop.WaitForSlotsAsync();
+        bool counts = kind is DatabaseKind.PostgreSql;
+        if (counts) await AccountedShop.EndSessionsAsync(connection!);
+        if (counts) await shop.ReadCountersAsync();
+        var random = new Random(seed);
+        int oldHits = 0;
+
+        for (int step = 0; step < (counts ? Tier.Size(12, 100) : Tier.Size(2, 20)); step++)
+        {
+            string[] changes = random.GetItems([.. Workload.Changes.Keys], 2);
+            await using (ShopContext own = shop.Open(random.Next(3)), foreign = shop.OpenUnobserved())
+            {
+                foreach ((ShopContext db, string change) in new[] { own, foreign }.Zip(changes).Take(random.Next(1, 3)))
+                {
+                    await db.Database.OpenConnectionAsync();
+                    Workload.Changes[change](db, random.Next(1, 4), random.Next(1, 1000));
+                    await db.SaveChangesAsync();
+
+                    // PostgreSQL would publish the counters within ten seconds of its own clock.
+                    bool mustPublish = counts && db == foreign;
+                    if (mustPublish) await db.Database.ExecuteSqlAsync($"SELECT pg_stat_force_next_flush()");
+                }
+            }
+
+            clock.Advance(TimeSpan.FromSeconds(15));
+            int loads = shop.Loads;
+            await ShouldBeFreshAsync(shop, $"step {step}, {string.Join(" and ", changes)}");
+            oldHits += (2 * Reads.Length) - (shop.Loads - loads);
+        }
+
+        if (counts) oldHits.ShouldBeGreaterThan(Reads.Length);
+    }
+
     private static async Task ChangeAsync(Shop shop, string change, Ending ending, Random random)
     {
         int instance = random.Next(3);

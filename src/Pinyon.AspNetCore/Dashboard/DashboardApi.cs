@@ -49,6 +49,7 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
             string? problem = Warning is null ? health.Problem : $"{health.Problem} {Warning}".TrimStart();
             state["problem"] = user.SeesNode ? problem : null;
             state["notices"] = DashboardReports.ToJson(user.SeesNode ? Notices?.Counts ?? [] : []);
+            state["shortLives"] = DashboardReports.ListShortLives(user.SeesNode ? Notices?.ShortLives ?? [] : []);
             return state.ToJsonString();
         });
 

@@ -83,6 +83,16 @@ internal static class DashboardReports
             ["count"] = each.Value,
         }));
 
+    /// <summary>Returns the reasons for which entries have short lives, each with its database and tables.</summary>
+    public static JsonArray ListShortLives(IEnumerable<(string Database, DependencyNotice Notice)> all) =>
+        ToJsonArray(all.GroupBy(each => (each.Database, each.Notice.Message), each => each.Notice.Table)
+            .Select(reason => new JsonObject
+            {
+                ["database"] = reason.Key.Database,
+                ["tables"] = string.Join(", ", reason.Order(StringComparer.Ordinal)),
+                ["message"] = reason.Key.Message,
+            }));
+
     /// <summary>Returns those of the given groups in which the user may look up keys.</summary>
     private static JsonArray ListLookupGroups(IEnumerable<string> names, DashboardPermissions user) => ToJsonArray(names
         .Distinct(StringComparer.Ordinal)

@@ -27,4 +27,7 @@ internal enum NoticeEffect
 
     /// <summary>A change has invalidated all results of a database.</summary>
     InvalidatesDatabase,
+
+    /// <summary>The results of a table or database live only briefly, because it is not accounted for.</summary>
+    ShortLives,
 }

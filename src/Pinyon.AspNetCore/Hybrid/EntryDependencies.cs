@@ -30,7 +30,9 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
     /// <summary>The current time, on the clock of <see cref="Dependency.ExpiresAt"/>.</summary>
     public long Now => freshness.Clock.Now;
 
-    /// <summary>The <see cref="ITableAccountant.Positions"/> from before any snapshot of the factory, or null.</summary>
+    /// <summary>
+    /// The <see cref="ITableAccountant.Positions"/> from before any snapshot of the factory, or null.
+    /// </summary>
     public object? TablePositions { get; } = freshness.Positions;
 
     /// <summary>The system time at which the factory was called.</summary>

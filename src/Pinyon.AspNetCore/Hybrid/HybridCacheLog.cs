@@ -42,6 +42,11 @@ internal static partial class HybridCacheLog
     public static partial void SerializationFailed(
         ILogger logger, LogLevel level, string key, Type type, Exception exception);
 
+    [LoggerMessage(EventId = Id, Level = LogLevel.Information, Message =
+        "Entries that depend on {Tables} of the database {Database} live only for MaxStaleness, because Pinyon cannot "
+        + "account for all changes. {Reason}")]
+    public static partial void ShortLives(ILogger logger, string tables, string database, string reason);
+
     [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
         "The result for '{Key}' was neither cached nor shared with other callers. {Reason} This message appears once "
         + "for each cause.")]

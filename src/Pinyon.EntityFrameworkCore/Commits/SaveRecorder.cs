@@ -2,6 +2,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -20,9 +21,10 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         List<IReadOnlyModificationCommand> commands = [];
         bool hasFailed = false;
         bool wasClosed = connection.Open();
+        using var probe = CommitProbe.TryStart(connection);
         try
         {
-            return inner.Execute(Record(commandBatches, commands), connection);
+            return inner.Execute(Record(commandBatches, commands, probe), connection);
         }
         catch
         {
@@ -31,7 +33,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            ChangeSet changes = ToChanges(commands, connection);
+            ChangeSet changes = ToChanges(commands, connection, probe);
             if (hasFailed) changes.MarkUnconfirmed();
             transactions.CloseAndReportAsync(connection, changes, wasClosed, isAsync: false).ThrowIfFailed();
         }
@@ -46,9 +48,10 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         List<IReadOnlyModificationCommand> commands = [];
         bool hasFailed = false;
         bool wasClosed = await connection.OpenAsync(cancellationToken);
+        using var probe = CommitProbe.TryStart(connection);
         try
         {
-            return await inner.ExecuteAsync(Record(commandBatches, commands), connection, cancellationToken);
+            return await inner.ExecuteAsync(Record(commandBatches, commands, probe), connection, cancellationToken);
         }
         catch
         {
@@ -57,7 +60,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            ChangeSet changes = ToChanges(commands, connection);
+            ChangeSet changes = ToChanges(commands, connection, probe);
             if (hasFailed) changes.MarkUnconfirmed();
             await transactions.CloseAndReportAsync(connection, changes, wasClosed, isAsync: true);
         }
@@ -65,18 +68,25 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
 
     // The batches must be enumerated lazily, because each one uses the keys that earlier ones have generated.
     private static IEnumerable<ModificationCommandBatch> Record(
-        IEnumerable<ModificationCommandBatch> batches, List<IReadOnlyModificationCommand> commands)
+        IEnumerable<ModificationCommandBatch> batches, List<IReadOnlyModificationCommand> commands, CommitProbe? probe)
     {
         foreach (ModificationCommandBatch batch in batches)
         {
             commands.AddRange(batch.ModificationCommands);
+            foreach (IReadOnlyModificationCommand command in probe is null ? [] : batch.ModificationCommands)
+            {
+                probe!.AddTarget(command.TableName, cascades: command.EntityState is EntityState.Deleted);
+                probe.AddOwnRows(command.TableName, count: 1);
+            }
+
             yield return batch;
         }
     }
 
-    private static ChangeSet ToChanges(List<IReadOnlyModificationCommand> commands, IRelationalConnection connection)
+    private static ChangeSet ToChanges(
+        List<IReadOnlyModificationCommand> commands, IRelationalConnection connection, CommitProbe? probe)
     {
-        var changes = new ChangeSet(connection.DbConnection.Database);
+        var changes = new ChangeSet(connection.DbConnection.Database) { Counted = probe?.GetRows() };
         foreach (IReadOnlyModificationCommand command in commands)
         {
             if (command is not { Table: { } table, StoreStoredProcedure: null })

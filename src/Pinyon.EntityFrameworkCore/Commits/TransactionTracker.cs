@@ -238,6 +238,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         }
 
         // EF Core will not see this commit, and the connection may stay open for long, so invalidate now and later.
+        changes.Counted = null;
         TryWatch(connection);
         RetainExplicit(connection, changes);
         return false;

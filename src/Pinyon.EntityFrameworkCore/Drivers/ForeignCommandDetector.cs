@@ -5,6 +5,7 @@ using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Contexts;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -124,7 +125,12 @@ internal static class ForeignCommandDetector
 
         Dependency described =
             Describe(factory, database, Find("db.query.text", "db.statement"), hasTimeParameter: false);
-        command.Read.Complete(described with { Reads = new TableReads(command.StartedAt, Stamps: []) });
+        var address = DatabaseAddress.OfTrace(
+            Find("server.address", "net.peer.name"), Find("server.port", "net.peer.port"), database ?? "");
+        TableStamp[] stamps = activity.Source.Name is "Npgsql"
+            ? TableAccountant.GetStamps(factory, address, tables: null, hasTableTags: false)
+            : [];
+        command.Read.Complete(described with { Reads = new TableReads(command.StartedAt, stamps) });
 
         string? Find(string tag, string alternative) =>
             (activity.GetTagItem(tag) ?? activity.GetTagItem(alternative))?.ToString();

@@ -6,6 +6,7 @@ using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -27,7 +28,7 @@ internal sealed class FactoryRead
     private readonly DbContext _context;
     private readonly string _generatedSql;
     private readonly ResourceUse? _use;
-    private readonly TableReads _reads;
+    private TableReads _reads;
     private string _sentSql;
     private bool _hasTimeParameter;
     private bool _isInTransaction;
@@ -84,9 +85,10 @@ internal sealed class FactoryRead
         _sentSql = command.CommandText;
         _footprint = FootprintRecorder.Find(_generatedSql, _sentSql);
         _hasTimeParameter |= TimeParameterDetector.HasFraction(command.Parameters);
+        bool isRedirected = command.Connection != _context.Database.GetDbConnection();
+        if (!isRedirected) _reads = _reads with { Stamps = GetStamps(command.Connection!) };
         EntryDependencies.PendingRead expected = _pending;
         _pending = _factory.BeginRead(Assess(command.Connection!));
-        bool isRedirected = command.Connection != _context.Database.GetDbConnection();
         expected.Complete(isRedirected ? expected.WorstCase : Dependency.None);
         if (isRedirected)
         {
@@ -152,6 +154,15 @@ internal sealed class FactoryRead
         if (_footprint.Reads is null) _footprint.AddReturned(_factory, _sentSql);
         _footprint.AddTags(_factory, new DatabaseTags(connection.Database), _values!);
         _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt, Reads = _reads });
+    }
+
+    // Only an open connection to several hosts knows its server.
+    private TableStamp[] GetStamps(DbConnection connection)
+    {
+        if (_context.GetService<TableAccountant>().Use(connection) is not { } monitor) return [];
+
+        IEnumerable<string>? tables = _footprint.Reads?.Select(read => read.Table.Name) ?? _footprint.Relations;
+        return TableAccountant.GetStamps(_factory, monitor.Address, tables, hasTableTags: _footprint.Reads is not null);
     }
 
     // Examines the transaction and the clock, and returns the dependency that covers any result.

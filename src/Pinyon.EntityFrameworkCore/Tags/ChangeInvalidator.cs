@@ -34,7 +34,8 @@ internal sealed partial class ChangeInvalidator(
         CallerContext.LeaveInAsyncMethod();
         try
         {
-            await Caches.RemoveAsync(changes);
+            Action? report = changes.Counted?.Explain(changes);
+            if (await Caches.RemoveAsync(changes)) report?.Invoke();
             _isFailing = false;
             return true;
         }

@@ -24,6 +24,22 @@ internal static class ChangeNotices
     public static DependencyNotice Declared { get; } =
         new(InvalidatesTable, "declared", "ChangesOnly names this table for a raw command or a trigger.");
 
+    public static DependencyNotice Derived { get; } = new(
+        InvalidatesTable,
+        "derived",
+        "PostgreSQL has counted rows of this table in a save with a trigger or a cascade.");
+
+    public static DependencyNotice Unexplained { get; } = new(
+        InvalidatesTable,
+        "unexplained",
+        "PostgreSQL has counted rows that no save of this cluster explains, such as those of another program, of raw "
+        + "SQL or of a rollback. AddPostgreSqlListener would invalidate only the changed rows.");
+
+    public static DependencyNotice CatalogChange { get; } = new(
+        InvalidatesDatabase,
+        "catalog_change",
+        "The schema has changed, or PostgreSQL has restarted or lost its counters.");
+
     public static DependencyNotice RawCommand { get; } = new(
         InvalidatesDatabase,
         "raw_command",

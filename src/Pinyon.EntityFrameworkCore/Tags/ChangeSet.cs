@@ -1,5 +1,6 @@
 using Microsoft.EntityFrameworkCore.Metadata;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.EntityFrameworkCore.Counters;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 
@@ -17,6 +18,11 @@ internal sealed class ChangeSet(string database)
     private DependencyNotice? _unknownTables;
 
     public bool IsEmpty => _tables.Count == 0 && _unknownTables is null;
+
+    /// <summary>
+    /// The rows that PostgreSQL has counted, or null if they are unknown, or their commit is in doubt.
+    /// </summary>
+    public CountedRows? Counted { get; set; }
 
     /// <summary>The tag of every query of the changed database.</summary>
     public string DatabaseTag => new DatabaseTags(database).WholeDatabase;
@@ -39,6 +45,9 @@ internal sealed class ChangeSet(string database)
     /// <summary>Returns whether any row of a table already counts as changed.</summary>
     public bool HasUnknownRows(string table) => _tables.GetValueOrDefault(table)?.UnknownRows is not null;
 
+    /// <summary>Returns whether the tags of these changes reach every query of a table.</summary>
+    public bool Covers(string table) => _unknownTables is not null || HasUnknownRows(table);
+
     /// <summary>Records that any row of a table may have changed.</summary>
     public void AddUnknownRows(string table, DependencyNotice cause) => GetTable(table).UnknownRows ??= cause;
 
@@ -55,15 +64,18 @@ internal sealed class ChangeSet(string database)
     public void MarkUnconfirmed()
     {
         foreach (TableChanges table in _tables.Values) table.HasUnknownValues = true;
+        Counted = null;
     }
 
     /// <summary>Records that the values of all <see cref="UnreadRows"/> of a table have been added.</summary>
     public void MarkRead(ITable table) => GetTable(table.Name).UnreadRows.RemoveWhere(row => row.Table == table);
 
+    /// <summary>Returns a copy without the <see cref="Counted"/> rows, which only the original reports.</summary>
     public ChangeSet Clone()
     {
         var copy = new ChangeSet(database);
         copy.UnionWith(this);
+        copy.Counted = null;
         return copy;
     }
 
@@ -95,6 +107,7 @@ internal sealed class ChangeSet(string database)
     public void UnionWith(ChangeSet other)
     {
         _unknownTables ??= other._unknownTables;
+        if (other.Counted is { } later) Counted = Counted?.Add(later) ?? later;
         foreach ((string name, TableChanges changes) in other._tables) GetTable(name).UnionWith(changes);
     }
 

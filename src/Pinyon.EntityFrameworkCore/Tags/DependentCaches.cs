@@ -24,7 +24,9 @@ internal sealed class DependentCaches(IServiceProvider services)
     private readonly ConditionalWeakTable<CacheGroup, object?> _observed = [];
     private readonly Lock _lock = new();
 
-    /// <summary>For the tag of each database whose removals have failed, the groups that were known each time.</summary>
+    /// <summary>
+    /// For the tag of each database whose removals have failed, the groups that were known each time.
+    /// </summary>
     private readonly Dictionary<string, CacheGroup[]> _knownAtFailure = [];
 
     /// <summary>The groups of this application's own caches.</summary>
@@ -32,8 +34,9 @@ internal sealed class DependentCaches(IServiceProvider services)
         _ownCaches.Select(cache => cache.Group).Append(_ownPages?.Group).OfType<CacheGroup>();
 
     /// <summary>Invalidates all entries, and then all pages, which may have been built from entries.</summary>
+    /// <returns>False if the removal is deferred, because the application is starting.</returns>
     /// <exception cref="CacheException">The removal has failed, and will be replayed.</exception>
-    public async Task RemoveAsync(ChangeSet changes)
+    public async Task<bool> RemoveAsync(ChangeSet changes)
     {
         string[] tags = changes.GetTags();
         Dictionary<CacheGroup, DependencyTracking> groups = FindGroups();
@@ -56,6 +59,7 @@ internal sealed class DependentCaches(IServiceProvider services)
             }
 
             isDelivered = !isDeferred;
+            return isDelivered;
         }
         finally
         {

@@ -97,10 +97,15 @@ function showMemory({ groups }) {
             `${whole(group.entries)} ${group.entries === 1 ? "entry" : "entries"}, ${whole(group.evicted)} evicted`))));
 }
 
-/** Shows why dependency tracking has not cached results, or has invalidated whole tables. */
-function showNotices({ notices }) {
-    byId("notice-card").hidden = notices.length === 0;
-    show("notices", ...notices.map(({ effect, table, message, count }) => element("li", "finding",
+/** Shows why dependency tracking has not cached results, keeps them only briefly, or has invalidated whole tables. */
+function showNotices({ notices, shortLives }) {
+    byId("notice-card").hidden = notices.length + shortLives.length === 0;
+    const current = shortLives.map(({ database, tables, message }) => element("li", "finding",
+        element("div", "",
+            element("h3", "", "Short lives now"),
+            element("p", "note", tables ? named(tables) : "All tables", " of ", named(database))),
+        element("p", "message", visible(message))));
+    show("notices", ...current, ...notices.map(({ effect, table, message, count }) => element("li", "finding",
         element("div", "",
             element("h3", "", effect[0].toUpperCase() + effect.slice(1).replaceAll("_", " ")),
             element("p", "note", ...table ? [named(table), ", "] : [], counted(count, "time"))),

@@ -6,8 +6,10 @@ namespace Pinyon.AspNetCore.Hybrid.Freshness;
 /// </summary>
 internal interface ITableAccountant
 {
-    /// <summary>The entries' clock of the node whose removals are accounted for. All times are on this clock.</summary>
-    MonotonicTime Clock { get; }
+    /// <summary>
+    /// The clock of all times, which is that of the entries of one node. Null if nothing is accounted.
+    /// </summary>
+    MonotonicTime? Clock { get; }
 
     /// <summary>An immutable record of the tables' current state, from which a factory's queries get stamps.</summary>
     object Positions { get; }

@@ -23,7 +23,9 @@ internal abstract class L1Entry
 
     private long _refreshAt;
 
-    /// <summary><see cref="RetainedUntil"/>, or the earlier time at which the <see cref="Reads"/> need a check.</summary>
+    /// <summary>
+    /// <see cref="RetainedUntil"/>, or the earlier time at which the <see cref="Reads"/> need a check.
+    /// </summary>
     private long _uncheckedUntil;
 
     private volatile EntryChangeToken? _changeToken;
@@ -59,7 +61,9 @@ internal abstract class L1Entry
 
     public EntryReloadInfo? ReloadInfo { get; }
 
-    /// <summary>The queries by which the <see cref="FreshnessRule"/> judges the entry, or null if it does not.</summary>
+    /// <summary>
+    /// The queries by which the <see cref="FreshnessRule"/> judges the entry, or null if it does not.
+    /// </summary>
     public TableReads? Reads { get; }
 
     /// <summary>The number of bytes that this entry counts towards the size limit of the L1 cache.</summary>

@@ -27,8 +27,8 @@ internal readonly record struct PayloadHeader(
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
     //   ETag          a string, whose bytes may begin with: 0xFF | has queries u8 | if so, the TableReads
     //
-    // The queries are in the ETag field because the previous release ignores it unless a factory receives the ETag. That
-    // release thus reads all other entries, and refuses these for their flag.
+    // The queries are in the ETag field because the previous release ignores it unless a factory receives the ETag.
+    // That release thus reads all other entries, and refuses these for their flag.
     //
     // Numbers are little-endian. A string is an i32 length followed by its bytes. The fail-safe and refresh periods are
     // measured backwards from the entry's removal, which the key's owner tracks, so the wall clocks of the nodes need

@@ -1,0 +1,253 @@
+using System.Data.Common;
+using System.Globalization;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.EntityFrameworkCore.Accounting;
+
+namespace Pinyon.EntityFrameworkCore.Counters;
+
+/// <summary>
+/// Reads the counters and the catalog of one PostgreSQL database, on a connection outside the application's pool. The
+/// queries need no right and no session state, and lock none of the application's tables. Not thread-safe.
+/// </summary>
+/// <param name="address">The database.</param>
+/// <param name="memberTables">The names of the tables of database discovery, which are left out.</param>
+internal sealed class CounterReader(DatabaseAddress address, string[] memberTables) : IAsyncDisposable
+{
+    /// <summary>The SQL for a text that differs between all servers, and between all runs of one.</summary>
+    public const string ServerRun = "extract(epoch FROM pg_postmaster_start_time())::text";
+
+    /// <summary>The SQL for a text that identifies the current database in this run of its server.</summary>
+    public const string DatabaseIdentity =
+        $"{ServerRun} || ' ' || (SELECT oid FROM pg_database WHERE datname = current_database())";
+
+    /// <summary>The first version of PostgreSQL in which a session can publish its counters at once.</summary>
+    private const int MinVersion = 15;
+
+    private const string Settings = "Pooling=false;Multiplexing=false;Enlist=false;Max Auto Prepare=0;Timeout=5;"
+        + "Command Timeout=5;Application Name=pinyon-counters";
+
+    // The objects of users have IDs from 16384.
+    private const string Relations = """
+        WITH own AS (SELECT * FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p', 'v', 'm', 'f', 'c')
+            AND relpersistence <> 't' AND relname <> ALL (string_to_array(@members, chr(10))))
+        """;
+
+    // Each change to a row of a catalog gives the row a new xmin. TRUNCATE does that in pg_class, too.
+    private const string CatalogVersionQuery = $"""
+        {Relations},
+        schemas AS (SELECT oid, xmin FROM pg_namespace WHERE nspname !~ '^pg_')
+        SELECT concat_ws(' ', count(*), sum(version::text::int8), (SELECT sum(hashtext(
+            concat_ws(' ', oid, relname, relnamespace, relrowsecurity, relforcerowsecurity))) FROM own))
+        FROM (SELECT xmin FROM pg_attribute WHERE attnum > 0 AND attrelid IN (SELECT oid FROM own)
+            UNION ALL SELECT xmin FROM pg_rewrite WHERE ev_class IN (SELECT oid FROM own)
+            UNION ALL SELECT xmin FROM pg_trigger WHERE tgrelid IN (SELECT oid FROM own)
+            UNION ALL SELECT xmin FROM pg_policy WHERE polrelid IN (SELECT oid FROM own)
+            UNION ALL SELECT xmin FROM pg_inherits WHERE inhrelid IN (SELECT oid FROM own)
+            UNION ALL SELECT xmin FROM pg_proc WHERE oid >= 16384 AND pronamespace IN (SELECT oid FROM schemas)
+            UNION ALL SELECT xmin FROM pg_enum
+            UNION ALL SELECT xmin FROM schemas) AS versions (version)
+        """;
+
+    // Only READ COMMITTED gives each statement its own snapshot. The recovery from a crash resets the counters without
+    // a new run of the server, and shows in the time at which those of the background writer were reset.
+    private const string ReadingQuery = $"""
+        BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY;
+        SET LOCAL stats_fetch_consistency = none;
+        SELECT {DatabaseIdentity},
+            concat(extract(epoch FROM pg_stat_get_db_stat_reset_time(oid)), ' ',
+                extract(epoch FROM pg_stat_get_bgwriter_stat_reset_time())),
+            pg_is_in_recovery(),
+            current_setting('track_counts')::bool AND version() NOT LIKE '%-YB-%'
+                AND NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'citus')
+                AND EXISTS (SELECT FROM pg_language WHERE lanname = 'plpgsql'
+                    AND has_language_privilege('public', oid, 'USAGE'))
+        FROM pg_database WHERE datname = current_database();
+        {CatalogVersionQuery};
+        SELECT pg_current_snapshot()::text;
+        SELECT oid::int8, relfilenode::int8,
+            pg_stat_get_tuples_inserted(oid) + pg_stat_get_tuples_updated(oid) + pg_stat_get_tuples_deleted(oid)
+        FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'm');
+        SELECT pg_current_snapshot()::text;
+        COMMIT
+        """;
+
+    // The heap is the access method with the ID 2. A function that is not immutable can read any table.
+    private const string CatalogQuery = $"""
+        BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
+        {CatalogVersionQuery};
+        {Relations}
+        SELECT oid::int8, relname::text,
+            CASE WHEN relkind = 'v' THEN 'View' WHEN relkind = 'p' THEN 'Partitioned'
+                WHEN relam = 2 THEN 'Counted' ELSE 'Uncounted' END,
+            relispartition, relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND NOT tgisinternal)
+        FROM own WHERE relkind <> 'c';
+        SELECT inhparent::int8, inhrelid::int8 FROM pg_inherits;
+        SELECT confrelid::int8, conrelid::int8 FROM pg_constraint
+        WHERE contype = 'f' AND (confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r'));
+        SELECT DISTINCT reader::int8, CASE WHEN refclassid = 'pg_class'::regclass THEN refobjid::int8 ELSE 0 END
+        FROM (SELECT r.tableoid, r.oid, ev_class FROM pg_rewrite r JOIN pg_class c ON c.oid = ev_class
+                WHERE relkind = 'v' AND ev_type = '1'
+            UNION ALL SELECT tableoid, oid, polrelid FROM pg_policy) AS readers (catalog_id, id, reader)
+        JOIN pg_depend ON classid = catalog_id AND objid = id
+        WHERE refclassid = 'pg_class'::regclass AND refobjid <> reader OR refclassid = 'pg_proc'::regclass
+            AND EXISTS (SELECT FROM pg_proc WHERE oid = refobjid AND provolatile <> 'i');
+        COMMIT
+        """;
+
+    private DbConnection? _connection;
+    private (string Version, TableCatalog Catalog)? _catalog;
+
+    /// <summary>A closed connection of the application, whose settings and credentials this reader uses.</summary>
+    public required DbConnection Template { get; set; }
+
+    /// <summary>The result of <see cref="DatabaseIdentity"/> in the latest reading.</summary>
+    public string Identity { get; private set; } = "";
+
+    /// <summary>Returns the <see cref="CounterReading.Database"/> of a <see cref="DatabaseIdentity"/>.</summary>
+    public static ulong GetDatabaseId(string identity, string name) =>
+        StableHash.OfName($"{identity} {TableCatalog.Normalize(name)}");
+
+    /// <summary>Reads the counters.</summary>
+    /// <param name="getTimes">Returns the start and the end of the validity of a reading that begins now.</param>
+    /// <param name="token">Cancels the reading.</param>
+    /// <exception cref="UncountedException">The server cannot account for its changes.</exception>
+    public async Task<CounterReading> ReadAsync(
+        Func<(long StartedAt, long ValidUntil)> getTimes, CancellationToken token)
+    {
+        // The server or a firewall may have closed a connection that was idle.
+        for (bool mayRetry = _connection is not null; ; mayRetry = false)
+        {
+            try
+            {
+                _connection ??= await ConnectAsync(token);
+                while (true)
+                {
+                    if (await TryReadCountersAsync(getTimes(), token) is { } reading) return reading;
+                    _catalog = await ReadCatalogAsync(token);
+                }
+            }
+            catch (Exception exception)
+            {
+                await DisposeAsync();
+                if (!mayRetry || exception is not DbException) throw;
+            }
+        }
+    }
+
+    /// <summary>Closes the connection. A further reading opens another one.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (_connection is not { } connection) return;
+
+        _connection = null;
+        await connection.DisposeAsync();
+    }
+
+    private static async Task<string> ReadTextAsync(DbDataReader rows, CancellationToken token)
+    {
+        await rows.ReadAsync(token);
+        string text = rows.GetString(0);
+        await rows.NextResultAsync(token);
+        return text;
+    }
+
+    private async Task<DbConnection> ConnectAsync(CancellationToken token)
+    {
+        DbConnection connection = NpgsqlDriver.Clone(Template, Settings + address.GetHostSettings());
+        try
+        {
+            await connection.OpenAsync(token);
+            string major = string.Concat(connection.ServerVersion.TakeWhile(char.IsAsciiDigit));
+            bool isRecent = int.TryParse(major, CultureInfo.InvariantCulture, out int version) && version >= MinVersion;
+            return isRecent ? connection : throw new UncountedException(ShortLifeNotices.NoCounters);
+        }
+        catch (Exception)
+        {
+            await connection.DisposeAsync();
+            throw;
+        }
+    }
+
+    // Returns null if the catalog has changed.
+    private async Task<CounterReading?> TryReadCountersAsync(
+        (long StartedAt, long ValidUntil) times, CancellationToken token)
+    {
+        await using DbCommand command = CreateCommand(ReadingQuery);
+        await using DbDataReader rows = await command.ExecuteReaderAsync(token);
+        await rows.ReadAsync(token);
+        if (rows.GetBoolean(2)) throw new UncountedException(ShortLifeNotices.Standby);
+        if (!rows.GetBoolean(3)) throw new UncountedException(ShortLifeNotices.CountersOff);
+
+        string identity = rows.GetString(0);
+        string resets = rows.GetString(1);
+        await rows.NextResultAsync(token);
+        string version = await ReadTextAsync(rows, token);
+        if (_catalog is not var (knownVersion, catalog) || version != knownVersion) return null;
+
+        var before = Snapshot.Parse(await ReadTextAsync(rows, token));
+        Dictionary<uint, TableCounter> counters = [];
+        while (await rows.ReadAsync(token))
+        {
+            counters[(uint)rows.GetInt64(0)] = new TableCounter(rows.GetInt64(2), (uint)rows.GetInt64(1));
+        }
+
+        await rows.NextResultAsync(token);
+        var after = Snapshot.Parse(await ReadTextAsync(rows, token));
+        Identity = identity;
+        ulong generation = StableHash.OfName($"{resets} {version}");
+        return new CounterReading(GetDatabaseId(identity, address.Name), generation, catalog, before, counters, after)
+        {
+            StartedAt = times.StartedAt,
+            ValidUntil = times.ValidUntil,
+        };
+    }
+
+    private async Task<(string Version, TableCatalog Catalog)> ReadCatalogAsync(CancellationToken token)
+    {
+        await using DbCommand command = CreateCommand(CatalogQuery);
+        await using DbDataReader rows = await command.ExecuteReaderAsync(token);
+        string version = await ReadTextAsync(rows, token);
+        Dictionary<long, Relation> relations = [];
+        while (await rows.ReadAsync(token))
+        {
+            RelationKind kind = Enum.Parse<RelationKind>(rows.GetString(2));
+            relations[rows.GetInt64(0)] = new Relation((uint)rows.GetInt64(0), rows.GetString(1), kind)
+            {
+                IsPartition = rows.GetBoolean(3),
+                HasTrigger = rows.GetBoolean(4),
+            };
+        }
+
+        await ReadEdgesAsync(relation => relation.Children);
+        await ReadEdgesAsync(relation => relation.Cascades);
+        await ReadEdgesAsync(relation => relation.Reads);
+        return (version, new TableCatalog(relations.Values));
+
+        async Task ReadEdgesAsync(Func<Relation, List<uint>> getList)
+        {
+            await rows.NextResultAsync(token);
+            while (await rows.ReadAsync(token))
+            {
+                Relation? from = relations.GetValueOrDefault(rows.GetInt64(0));
+                if (from is not null) getList(from).Add((uint)rows.GetInt64(1));
+            }
+        }
+    }
+
+    private DbCommand CreateCommand(string sql)
+    {
+        DbCommand command = _connection!.CreateCommand();
+        command.CommandText = sql;
+        DbParameter members = command.CreateParameter();
+        members.ParameterName = "members";
+        members.Value = string.Join('\n', memberTables);
+        command.Parameters.Add(members);
+        return command;
+    }
+}
+
+/// <summary>Says that a server answers, but cannot account for its changes.</summary>
+internal sealed class UncountedException(DependencyNotice notice) : Exception(notice.Message)
+{
+    public DependencyNotice Notice => notice;
+}

@@ -1,0 +1,24 @@
+using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.EntityFrameworkCore.Accounting;
+
+namespace Pinyon.EntityFrameworkCore.Counters;
+
+/// <summary>The state of one database in a reading that has ended. Immutable.</summary>
+/// <param name="Database">The <see cref="CounterReading.Database"/>.</param>
+/// <param name="Identity">The result of <see cref="CounterReader.DatabaseIdentity"/>.</param>
+/// <param name="Catalog">The catalog.</param>
+/// <param name="Stamps">The stamps, by <see cref="TableSet.Key"/>.</param>
+internal sealed record DatabasePositions(
+    ulong Database, string Identity, TableCatalog Catalog, Dictionary<string, TableStamp> Stamps)
+{
+    /// <summary>Returns the stamp for a query that has the tags of a table, or null if there is none.</summary>
+    public TableStamp? FindTable(string name) => Find(TableCatalog.Normalize(name));
+
+    /// <summary>Returns the stamp for a query of a table or view that has the tag of any table, or null.</summary>
+    public TableStamp? FindSources(string name) =>
+        Find(TableCatalog.GetViewKey(name)) ?? FindTable(name) ?? (Catalog.Contains(name) ? FindAnyTable() : null);
+
+    public TableStamp? FindAnyTable() => Find(TableCatalog.AnyTable);
+
+    private TableStamp? Find(string key) => Stamps.TryGetValue(key, out TableStamp stamp) ? stamp : null;
+}

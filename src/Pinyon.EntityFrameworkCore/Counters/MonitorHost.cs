@@ -1,0 +1,51 @@
+using System.Collections.Concurrent;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.EntityFrameworkCore.Accounting;
+using Pinyon.EntityFrameworkCore.Tags;
+using Pinyon.FrontEnds;
+
+namespace Pinyon.EntityFrameworkCore.Counters;
+
+/// <summary>The services and signals that the <see cref="DatabaseMonitor"/>s of an instance share.</summary>
+/// <param name="Node">The node whose removals are accounted for.</param>
+/// <param name="Group">A group of that node that tracks dependencies.</param>
+/// <param name="Reports">Carries the reports of commits.</param>
+/// <param name="Invalidator">Removes the tags of unexplained changes.</param>
+/// <param name="Notices">Receives the reasons for short lives.</param>
+internal sealed record MonitorHost(
+    NodeApi Node, CacheGroup Group, ReportChannel Reports, ChangeInvalidator Invalidator, DependencyReporter Notices)
+{
+    private readonly ConcurrentDictionary<object, ListenedTables> _listened = new();
+    private TaskCompletionSource _progress = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The clock by which entries expire.</summary>
+    public MonotonicTime Clock => Group.Api.L2.EntryTime;
+
+    public TimeProvider Time => Node.Time;
+
+    public BackgroundTasks Tasks => Node.Tasks;
+
+    /// <summary>Completes when the verdict of any monitor may have changed.</summary>
+    public Task Progress => Volatile.Read(ref _progress).Task;
+
+    public void OnProgress() =>
+        Interlocked.Exchange(ref _progress, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+
+    /// <summary>Replaces what is known about one listener.</summary>
+    public void SetListened(object listener, ListenedTables tables) => _listened[listener] = tables;
+
+    /// <summary>Returns the tables of a database that healthy listeners follow, or null if there are none.</summary>
+    public ListenedTables? FindListened(ulong database)
+    {
+        ListenedTables[] all = [.. _listened.Values.Where(each => each.Database == database && Clock.Now < each.Until)];
+        return all.Length == 0
+            ? null
+            : new ListenedTables(database, [.. all.SelectMany(each => each.Tables)], all.Min(each => each.Until));
+    }
+}
+
+/// <summary>The tables whose changes a listener has recently been seen to invalidate without a gap.</summary>
+/// <param name="Database">The <see cref="CounterReading.Database"/>.</param>
+/// <param name="Tables">The normalized names of the tables.</param>
+/// <param name="Until">The time until which that allows hits, on the clock by which entries expire.</param>
+internal sealed record ListenedTables(ulong Database, HashSet<string> Tables, long Until);

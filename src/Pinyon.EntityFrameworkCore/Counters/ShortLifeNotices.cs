@@ -1,0 +1,43 @@
+using Pinyon.AspNetCore.Hybrid;
+
+namespace Pinyon.EntityFrameworkCore.Counters;
+
+/// <summary>The reasons for which the entries of a table or database live only for <c>MaxStaleness</c>.</summary>
+internal static class ShortLifeNotices
+{
+    private const string Option = "If this application is the only writer, raise MaxStaleness or turn it off.";
+
+    public static DependencyNotice NoCounters { get; } = Create(
+        "no_counters",
+        "Only PostgreSQL 15 or later, through an unwrapped connection of Npgsql, shows the changes of other programs. "
+        + Option);
+
+    public static DependencyNotice Standby { get; } =
+        Create("standby", $"A standby does not count the changes that it replays. Query the primary. {Option}");
+
+    public static DependencyNotice CountersOff { get; } = Create(
+        "counters_off",
+        $"The server has track_counts off, distributes its tables, or does not let all roles use PL/pgSQL. {Option}");
+
+    public static DependencyNotice ManyDatabases { get; } = Create(
+        "many_databases",
+        $"An instance accounts for the first {TableAccountant.MaxDatabases} databases that it uses. {Option}");
+
+    public static DependencyNotice UncountedTable { get; } = Create(
+        "uncounted_table",
+        "The query can read rows that PostgreSQL does not count: of a foreign, temporary or system table, or through a "
+        + "function in a view or policy.");
+
+    public static DependencyNotice ForeignWrites { get; } = Create(
+        "foreign_writes",
+        "Rows keep changing outside this cluster's EF Core saves, or behind a view that the model maps as a table. To "
+        + "keep more hits, call AddPostgreSqlListener, or give the other writer AddEntityFrameworkCore and the same "
+        + "ClusterName.");
+
+    public static DependencyNotice Unreadable(string reason) => Create(
+        "unreadable_counters",
+        $"Pinyon's own connection cannot read the counters ({reason}). Allow one more connection for each instance.");
+
+    private static DependencyNotice Create(string cause, string message) =>
+        new(NoticeEffect.ShortLives, cause, message);
+}
