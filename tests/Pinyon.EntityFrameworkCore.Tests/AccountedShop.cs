@@ -1,3 +1,4 @@
+using System.Data.Common;
 using Dapper;
 using Npgsql;
 using Pinyon.EntityFrameworkCore.Counters;
@@ -29,7 +30,9 @@ internal static class AccountedShop
     public static DatabaseMonitor GetMonitor(this Shop shop, int instance = 0)
     {
         using ShopContext db = shop.Open(instance);
-        return shop.Get<TableAccountant>(instance).Use(db.Database.GetDbConnection()).ShouldNotBeNull();
+        DbConnection connection = db.Database.GetDbConnection();
+        if (!DatabaseAddress.Of(connection).IsDefinite) db.Database.OpenConnection();
+        return shop.Get<TableAccountant>(instance).Use(connection).ShouldNotBeNull();
     }
 
     /// <summary>Waits for a new reading of each instance, so that no hit depends on the speed of the machine.</summary>

@@ -49,7 +49,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
                 if (how is "retrying") options.UseNpgsql(npgsql => npgsql.EnableRetryOnFailure());
                 if (how is "intercepted") options.AddInterceptors(new ConditionAppender());
             }));
-        await shop.ReadPriceAsync(1);
+        await ReadCentsAsync(shop);
 
         using (TransactionScope? scope = how is "ambient" ? new(TransactionScopeAsyncFlowOption.Enabled) : null)
         {
@@ -61,7 +61,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
         }
 
         await AgeAsync(shop);
-        (await shop.ReadPriceAsync(1), await shop.ReadPriceAsync(1, instance: 1), shop.Loads).ShouldBe((0, 0, 1));
+        (await ReadCentsAsync(shop), await ReadCentsAsync(shop, instance: 1), shop.Loads).ShouldBe((0, 0, 1));
 
         async Task ChangeAsync(ShopContext db, int id)
         {
@@ -264,6 +264,33 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Fact]
+    public async Task A_client_and_its_servers_explain_the_saves_of_each_other()
+    {
+        await using Shop shop = await StartAsync(instances: 2);
+        string server = $"{shop.Get<PinyonNode>().Self.Address}";
+        shop.Instances.Add(shop.Build(new Member("client", $"127.0.0.1:{Ports.Next()}"), [], pinyon =>
+        {
+            AddClock(pinyon);
+            pinyon.Services.ConfigureAll<PinyonOptions>(options => options.Servers = server);
+        }));
+        await shop.Instances[2].StartAsync();
+        await shop.ReadCountersAsync();
+        await ReadCentsAsync(shop, instance: 2);
+
+        foreach (int writer in (int[])[0, 2])
+        {
+            await using ShopContext db = shop.Open(writer);
+            Workload.Changes["update by key"](db, 2, writer);
+        }
+
+        await AgeAsync(shop);
+        (await ReadCentsAsync(shop, instance: 2), await ReadCentsAsync(shop), shop.Loads).ShouldBe((0, 0, 1));
+        await ExecuteAsync(_connection, SetPrice);
+        _clock.Advance(TimeSpan.FromSeconds(5));
+        (await ReadCentsAsync(shop, instance: 2)).ShouldBe(7);
+    }
+
+    [Fact]
     public async Task A_database_of_the_same_name_on_another_server_confirms_nothing()
     {
         await using var otherServer = new TestDatabase("postgres");
@@ -345,7 +372,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
 
         (await ReadAsync()).ShouldBe(7);
 
-        Task<int> ReadAsync() => shop.ReadAsync("key", each => each.Products.Where(p => p.Id == 1).Sum(p => p.Cents));
+        Task<int> ReadAsync() => ReadCentsAsync(shop);
     }
 
     [Fact]
@@ -411,11 +438,12 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
 
         await ExecuteAsync(_connection, SetPrice);
         await Wait.UntilAsync(async () => await shop.ReadPriceAsync(1) == 7);
-        await WaitForConfirmationAsync(shop, 0, "products");
-        for (int i = 0; i < 4; i++)
+        TableAccountant accountant = shop.Get<TableAccountant>();
+        TableStamp oldest = shop.GetMonitor().Positions!.FindTable("products")!.Value with { Position = 0 };
+        for (int i = 0; i < 8; i++)
         {
-            _clock.Advance(TimeSpan.FromSeconds(4));
-            await WaitUntilFollowedAsync();
+            _clock.Advance(TimeSpan.FromSeconds(2));
+            await Wait.UntilAsync(() => accountant.GetConfirmedUntil([oldest]) > accountant.Clock!.Now + 2000);
         }
 
         (await shop.HasPriceAsync(2)).ShouldBeTrue();
@@ -438,14 +466,18 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
         shop.Log.Count(line => line.Contains("MaxStaleness")).ShouldBe(1);
     }
 
-    // Waits until an instance has confirmed its latest reading of a table, or has taken it as a new baseline.
+    // Unlike a whole product, its price depends on no other table.
+    private static Task<int> ReadCentsAsync(Shop shop, int instance = 0) =>
+        shop.ReadAsync("cents", db => db.Products.Where(p => p.Id == 1).Sum(p => p.Cents), instance);
+
+    // Waits until an instance has taken a reading after the table's latest change as its new baseline.
     private static async Task WaitForConfirmationAsync(Shop shop, int instance, string table)
     {
         await shop.ReadCountersAsync(instance);
         TableAccountant accountant = shop.Get<TableAccountant>(instance);
         TableStamp stamp = shop.GetMonitor(instance).Positions!.FindTable(table)!.Value;
-        await Wait.UntilAsync(() => shop.GetMonitor(instance).IsFollowed(table)
-            || accountant.GetConfirmedUntil([stamp with { Position = stamp.Position - 1 }]) == 0);
+        await Wait.UntilAsync(() =>
+            accountant.GetConfirmedUntil([stamp with { Position = stamp.Position - 1 }]) == 0);
     }
 
     private void AddClock(PinyonBuilder pinyon) => pinyon.Services.AddSingleton<TimeProvider>(_clock);

@@ -278,11 +278,18 @@ public sealed class DependencyTests(Databases databases) : IClassFixture<Databas
         (await pages.TryGetAsync<int>("count")).Found.ShouldBeFalse();
     }
 
-    [Fact]
-    public async Task A_commit_succeeds_while_the_cache_is_unreachable_and_its_removal_is_replayed()
+    // Without a bound on staleness, only the replay can end the old entry.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_commit_succeeds_while_the_cache_is_unreachable_and_its_removal_is_replayed(bool hasBound)
     {
         await using Shop shop = await Shop.StartAsync();
-        await Task.Run(() => VirtualCluster.Run(1, shop.Register, async cluster =>
+        void Register(PinyonBuilder pinyon) => shop.Register(hasBound
+            ? pinyon
+            : pinyon.AddEntityFrameworkCore<ShopContext>(options => options.MaxStaleness = Timeout.InfiniteTimeSpan));
+
+        await Task.Run(() => VirtualCluster.Run(1, Register, async cluster =>
         {
             VirtualNode server = cluster.Nodes[0];
             VirtualNode client = await cluster.AddClientAsync();
@@ -293,7 +300,7 @@ public sealed class DependencyTests(Databases databases) : IClassFixture<Databas
             Task<int> commit = writer.Products.ExecuteDeleteAsync();
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
             await cluster.InRealTimeAsync(() => commit);
-            (await CountAsync()).ShouldBe(3);
+            (await CountAsync()).ShouldBe(hasBound ? 0 : 3);
             await cluster.HealAsync();
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
 

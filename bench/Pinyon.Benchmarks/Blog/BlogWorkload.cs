@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Storage;
@@ -23,6 +24,10 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
     private readonly Dictionary<string, string> _previousPages = [];
     private readonly Dictionary<string, Counts> _counts = [];
     private int _lastNumber = ArticleCount;
+    private int _commands;
+
+    /// <summary>The readings of PostgreSQL's counters that no kind of page has been charged with yet.</summary>
+    private int _polls;
 
     /// <summary>Creates the tables, sends the requests, and prints the counts by kind of page as JSON.</summary>
     public static async Task RunAsync(string postgres, int requests)
@@ -36,9 +41,27 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
         await host.StartAsync();
 
         var blog = ActivatorUtilities.CreateInstance<BlogWorkload>(host.Services);
+        using ActivityListener commands = blog.CountCommands();
         await blog.FillAsync();
         for (int i = 0; i < requests; i++) await blog.ServeAsync();
         Console.WriteLine(JsonSerializer.Serialize(blog._counts, JsonSerializerOptions.Web));
+    }
+
+    private ActivityListener CountCommands()
+    {
+        var listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name is "Npgsql",
+            Sample = (ref _) => ActivitySamplingResult.AllData,
+            ActivityStopped = activity =>
+            {
+                if (activity.GetTagItem("db.query.text") is not string sql) return;
+                if (sql.Contains("pg_current_snapshot", StringComparison.Ordinal)) Interlocked.Increment(ref _polls);
+                else Interlocked.Increment(ref _commands);
+            },
+        };
+        ActivitySource.AddActivityListener(listener);
+        return listener;
     }
 
     private async Task FillAsync()
@@ -80,15 +103,19 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
     {
         string key = $"{kind}:{number}";
         bool isHit = true;
+        int commandsBefore = _commands;
         string page = await cache.GetOrCreateAsync(key, async _ =>
         {
             isHit = false;
             return await render(number);
         });
 
+        int queries = isHit ? 0 : _commands - commandsBefore;
         string fresh = await render(number);
         Counts counts = _counts.TryGetValue(kind, out Counts? known) ? known : _counts[kind] = new Counts();
         counts.Requests++;
+        counts.Queries += queries;
+        counts.Polls += Interlocked.Exchange(ref _polls, 0);
         if (isHit) counts.Hits++;
         if (page != fresh) counts.Stale++;
         if (_previousPages.GetValueOrDefault(key) == fresh) counts.PossibleHits++;
@@ -149,5 +176,13 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
         public int Hits { get; set; }
 
         public int Stale { get; set; }
+
+        /// <summary>The commands of the factories.</summary>
+        public int Queries { get; set; }
+
+        /// <summary>
+        /// The readings of PostgreSQL's counters, of which only the sum over all pages has a meaning.
+        /// </summary>
+        public int Polls { get; set; }
     }
 }
