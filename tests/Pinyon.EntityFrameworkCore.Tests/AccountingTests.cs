@@ -320,10 +320,10 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
 
         async Task<int> ReadTenantAsync(string key) => await shop.Get<PinyonHybridCache>().GetOrCreateAsync(
             key,
-            async _ =>
+            async token =>
             {
                 await using ShopContext db = OpenTenant();
-                return (await db.Products.FindAsync(1))!.Cents;
+                return (await db.Products.FindAsync([1], token))!.Cents;
             });
     }
 

@@ -203,7 +203,7 @@ public sealed class ChangeLedgerTests
             var before = new Snapshot(_nextTransaction, [.. _running]);
             After(1, () =>
             {
-                Dictionary<uint, TableCounter> counters =
+                var counters =
                     _counters.Index().ToDictionary(each => (uint)each.Index, each => new TableCounter(each.Item, 1));
                 After(1, () =>
                 {
@@ -231,7 +231,7 @@ public sealed class ChangeLedgerTests
         private void Judge()
         {
             Removals += _ledger.Judge(Now).Count(change => change.Account?.Set.Name is not null);
-            Dictionary<string, TableAccount> accounts = Tables.ToDictionary(account => account.Set.Key);
+            var accounts = Tables.ToDictionary(account => account.Set.Key);
 
             // A session can publish a row ten seconds after its commit, which leaves five seconds of the bound.
             foreach ((string table, long position, long publishedAt) in _unreported)

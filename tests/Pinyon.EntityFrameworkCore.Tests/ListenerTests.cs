@@ -132,7 +132,8 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await Wait.UntilAsync(async () => await ReadPriceAsync(1) == 7);
         (await first.Get<PinyonHybridCache>().TryGetAsync<int>("tenant:0")).Found.ShouldBeTrue();
         (await first.Get<HealthCheckService>().CheckHealthAsync()).Entries.Keys
-            .ShouldBe(["pinyon/postgresql/ShopContext", "pinyon/postgresql/ShopContext/2"], ignoreOrder: true);
+            .Order(StringComparer.Ordinal)
+            .ShouldBe(["pinyon/database", "pinyon/postgresql/ShopContext", "pinyon/postgresql/ShopContext/2"]);
 
         ValueTask<int> ReadPriceAsync(int tenant) =>
             first.Get<PinyonHybridCache>().GetOrCreateAsync($"tenant:{tenant}", async token =>

@@ -77,10 +77,10 @@ public sealed class StalenessBoundTests(Databases databases) : IClassFixture<Dat
         await using Shop shop = await StartAsync(instances: 2);
         var queried = new TaskCompletionSource();
         var finish = new TaskCompletionSource();
-        Task<int> slow = shop.Get<PinyonHybridCache>().GetOrCreateAsync("price:1", async _ =>
+        Task<int> slow = shop.Get<PinyonHybridCache>().GetOrCreateAsync("price:1", async token =>
         {
             await using ShopContext db = shop.Open();
-            int cents = (await db.Products.FindAsync(1))!.Cents;
+            int cents = (await db.Products.FindAsync([1], token))!.Cents;
             queried.SetResult();
             await finish.Task;
             return cents;
