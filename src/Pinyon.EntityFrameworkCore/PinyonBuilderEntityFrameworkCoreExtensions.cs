@@ -4,15 +4,18 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Internal;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Configuration;
 using Pinyon.EntityFrameworkCore;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Contexts;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -29,7 +32,8 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
     /// <summary>
     /// Tags each <c>HybridCache</c> entry and each page of the output cache with the rows and tables that it queries
     /// through <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns. The removal
-    /// also reaches the caches of other applications in the cluster that call this method.
+    /// also reaches the caches of other applications in the cluster that call this method. Any other change is visible
+    /// within <see cref="EntityFrameworkCoreCacheOptions.MaxStaleness"/>.
     /// </summary>
     /// <typeparam name="TContext">
     /// A context that receives its options from <c>AddDbContext</c> or one of its pool and factory variants. Call this
@@ -54,12 +58,15 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         ArgumentNullException.ThrowIfNull(builder);
         IServiceCollection services = builder.Services;
         services.AddMetrics().TryAddSingleton<DependencyReporter>();
+        services.TryAddSingleton(static provider =>
+            provider.GetRequiredService<IOptions<EntityFrameworkCoreCacheOptions>>().Value.ToBound());
         services.TryAddSingleton<ChangeInvalidator>();
         services.TryAddSingleton<DependentCaches>();
         services.TryAddSingleton<TransactionTracker>();
         services.TryAddSingleton<EntityInspector>();
         services.TryAddSingleton<IValueInspector>(static provider => provider.GetRequiredService<EntityInspector>());
         services.TryAddSingleton<IDataModel>(static provider => provider.GetRequiredService<EntityInspector>());
+        AddAccountant(services);
         ObservePool<TContext>(services);
         services.AddSingleton(new ObservedContext(typeof(TContext))).TryAddEnumerable(
             ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(ContextInstaller<>)));
@@ -85,7 +92,31 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
             _ => services.Any(service => service.ServiceType == typeof(IDbContextOptionsConfiguration<>)),
             $"The services that observe {name} were removed. To replace the provider in a test, remove only "
             + $"IDbContextOptionsConfiguration<{name}>.");
+        builder.Options.Validate<IOptions<EntityFrameworkCoreCacheOptions>>(
+            static (_, options) => options.Value.IsValid,
+            "MaxStaleness must be more than zero, or Timeout.InfiniteTimeSpan to turn the limit off.");
         return builder;
+    }
+
+    /// <inheritdoc cref="AddEntityFrameworkCore{TContext}(PinyonBuilder)"/>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="configure">Modifies the options, which apply to all contexts of the application.</param>
+    public static PinyonBuilder AddEntityFrameworkCore<[DynamicallyAccessedMembers(ContextMembers)] TContext>(
+        this PinyonBuilder builder, Action<EntityFrameworkCoreCacheOptions> configure)
+        where TContext : DbContext
+    {
+        builder.AddEntityFrameworkCore<TContext>().Services.Configure(configure);
+        return builder;
+    }
+
+    private static void AddAccountant(IServiceCollection services)
+    {
+        if (services.Any(service => service.ServiceType == typeof(TableAccountant))) return;
+
+        services.AddSingleton<TableAccountant>()
+            .AddSingleton<ITableAccountant>(static provider => provider.GetRequiredService<TableAccountant>())
+            .AddHostedService(static provider => provider.GetRequiredService<TableAccountant>())
+            .AddHealthChecks().AddCheck<TableAccountant>(TableAccountant.HealthCheckName, HealthStatus.Degraded);
     }
 
     private static void AnnounceTrackingCaches(PinyonOptions node)

@@ -4,7 +4,9 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -26,6 +28,7 @@ internal sealed class FactoryRead
     private readonly DbContext _context;
     private readonly string _generatedSql;
     private readonly ResourceUse? _use;
+    private TableReads _reads;
     private string _sentSql;
     private bool _hasTimeParameter;
     private bool _isInTransaction;
@@ -53,6 +56,7 @@ internal sealed class FactoryRead
         _use = use;
         _hasTimeParameter = parameters?.Values.Any(TimeParameterDetector.HasFraction) is true;
         _factory = factory;
+        _reads = new TableReads(factory.Now, Stamps: []);
         _context = context;
         _generatedSql = _sentSql = sql;
         _footprint = FootprintRecorder.Find(sql);
@@ -81,9 +85,10 @@ internal sealed class FactoryRead
         _sentSql = command.CommandText;
         _footprint = FootprintRecorder.Find(_generatedSql, _sentSql);
         _hasTimeParameter |= TimeParameterDetector.HasFraction(command.Parameters);
+        bool isRedirected = command.Connection != _context.Database.GetDbConnection();
+        if (!isRedirected) _reads = _reads with { Stamps = GetStamps(command.Connection!) };
         EntryDependencies.PendingRead expected = _pending;
         _pending = _factory.BeginRead(Assess(command.Connection!));
-        bool isRedirected = command.Connection != _context.Database.GetDbConnection();
         expected.Complete(isRedirected ? expected.WorstCase : Dependency.None);
         if (isRedirected)
         {
@@ -148,7 +153,16 @@ internal sealed class FactoryRead
 
         if (_footprint.Reads is null) _footprint.AddReturned(_factory, _sentSql);
         _footprint.AddTags(_factory, new DatabaseTags(connection.Database), _values!);
-        _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt });
+        _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt, Reads = _reads });
+    }
+
+    // Only an open connection to several hosts knows its server.
+    private TableStamp[] GetStamps(DbConnection connection)
+    {
+        if (_context.GetService<TableAccountant>().Use(connection) is not { } monitor) return [];
+
+        IEnumerable<string>? tables = _footprint.Reads?.Select(read => read.Table.Name) ?? _footprint.Relations;
+        return TableAccountant.GetStamps(_factory, monitor.Address, tables, hasTableTags: _footprint.Reads is not null);
     }
 
     // Examines the transaction and the clock, and returns the dependency that covers any result.
@@ -158,7 +172,7 @@ internal sealed class FactoryRead
         _transaction = _context.Database.CurrentTransaction;
         _expiresAt = DatabaseClock.GetExpiration(_footprint.ReadsClock || _hasTimeParameter, _factory);
         string[] tags = _footprint.GetTableTags(new DatabaseTags(connection.Database));
-        if (!_isInTransaction) return new Dependency(tags, _expiresAt);
+        if (!_isInTransaction) return new Dependency(tags, _expiresAt) { Reads = _reads };
 
         var unproven = Dependency.Unshareable(
             "transaction",
