@@ -76,6 +76,18 @@ public sealed partial class CopiedHitTests
             options => options.MaxLocalBytes = (long)(Entries * bytes * share * 1.15));
     }
 
+    [Fact]
+    public void A_value_whose_objects_are_too_large_for_L1_stays_there_as_bytes() => Trio.Run(
+        async trio =>
+        {
+            await trio.A.SetAsync(Trio.Key, CreateOrders(1000));
+
+            for (int i = 0; i < 4; i++) (await trio.A.TryGetAsync<List<Order>>(Trio.Key)).Value!.Count.ShouldBe(1000);
+
+            trio.Count(HybridCacheEventKind.LocalHit).ShouldBePositive();
+        },
+        options => options.MaxLocalBytes = 400_000);
+
     private static List<Order> CreateOrders(int count)
     {
         List<Order> orders = new(count);

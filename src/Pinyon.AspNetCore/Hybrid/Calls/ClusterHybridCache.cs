@@ -54,7 +54,10 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _entryTime = l2.EntryTime == l2.Time ? null : l2.EntryTime;
 
         var codecs = services.GetRequiredService<ValueCodecProvider>();
-        var serializer = new PayloadSerializer(codecs, options.MaxPayloadBytes, options.CompressAboveBytes, _events);
+        var serializer = new PayloadSerializer(codecs, options.MaxPayloadBytes, options.CompressAboveBytes, _events)
+        {
+            FitsInL1 = _l1.CanStore,
+        };
         var tiers = new TieredReader(_l1, l2, serializer, _events)
         {
             MaxOutageStaleness = EntryLifetime.ToMilliseconds(options.MaxOutageStaleness, 0),

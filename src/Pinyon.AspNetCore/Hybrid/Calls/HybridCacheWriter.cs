@@ -47,6 +47,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         }
         else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
         {
+            serialized.Buffer?.Dispose();
             EntryChangeToken? changeToken =
                 _tiers.L2.CreateChangeToken(call.Key, version, lifetime.Tags, _tiers.NodeTime);
             components.Flights.DetachAndWrite(call.KeyText, () => _tiers.StoreInL1(call, entry!, version, changeToken));

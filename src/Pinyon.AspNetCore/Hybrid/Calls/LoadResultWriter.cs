@@ -45,7 +45,9 @@ internal sealed class LoadResultWriter<T>(
         bool isCurrent = !flight.Call.WritesCluster && version > _tiers.L2.Watermarks.Forgotten.Version;
         if (item is { } payload && call.WritesCluster)
         {
-            isCurrent |= await StoreInTiersAsync(call, entry!, payload, lifetime, version);
+            bool isStored = await StoreInTiersAsync(call, entry!, payload, lifetime, version);
+            if (isStored) serialized.Buffer?.Dispose();
+            isCurrent |= isStored;
         }
         else if (lease.Token != 0)
         {
