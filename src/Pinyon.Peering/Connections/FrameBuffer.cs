@@ -110,7 +110,7 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
         int keptLength = _currentBlock == _firstBlock ? 0 : _frameStart;
         int movedLength = _end - keptLength;
         long needed = Math.Max(BlockSize, Math.Max(2L * movedLength, (long)movedLength + count));
-        byte[] next = BytePool.Shared.Rent((int)Math.Min(needed, Array.MaxLength));
+        byte[] next = ByteArrays.Rent((int)Math.Min(needed, Array.MaxLength));
         _currentBlock.AsSpan(keptLength, movedLength).CopyTo(next);
         if (keptLength > 0) _fullBlocks.Add(new ArraySegment<byte>(_currentBlock, 0, keptLength));
         else Return(_currentBlock);
@@ -121,6 +121,6 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
 
     private void Return(byte[] block)
     {
-        if (block != _firstBlock) BytePool.Shared.Return(block);
+        if (block != _firstBlock) ByteArrays.Return(block);
     }
 }

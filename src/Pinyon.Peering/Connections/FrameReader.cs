@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace Pinyon.Peering.Connections;
 
 /// <summary>
@@ -13,9 +11,6 @@ internal sealed class FrameReader
 
     private const int SmallBufferSize = 16 << 10;
     private const int MediumBufferSize = 128 << 10;
-
-    private static readonly ArrayPool<byte> LargeBufferPool =
-        Poison.Wrap(ArrayPool<byte>.Create(FrameHeader.MaxFrameSize, maxArraysPerBucket: 8));
 
     private readonly byte[] _smallBuffer = new byte[SmallBufferSize];
     private byte[] _bytes;
@@ -42,11 +37,11 @@ internal sealed class FrameReader
             }
             else if (_wasFull && _bytes == _smallBuffer)
             {
-                ReplaceBuffer(BytePool.Shared.Rent(MediumBufferSize));
+                ReplaceBuffer(ByteArrays.Rent(MediumBufferSize));
             }
             else if (_end == _bytes.Length)
             {
-                ReplaceBuffer(LargeBufferPool.Rent(FrameHeader.MaxFrameSize));
+                ReplaceBuffer(ByteArrays.Rent(FrameHeader.MaxFrameSize));
             }
 
             return _bytes.AsMemory(_end);
@@ -111,7 +106,6 @@ internal sealed class FrameReader
         byte[] previous = _bytes;
         if (next.Length > 0) previous.AsSpan(0, _end).CopyTo(next);
         _bytes = next;
-        if (previous.Length > MediumBufferSize) LargeBufferPool.Return(previous);
-        else if (previous.Length > SmallBufferSize) BytePool.Shared.Return(previous);
+        if (previous.Length > SmallBufferSize) ByteArrays.Return(previous);
     }
 }

@@ -107,7 +107,7 @@ internal sealed class IncomingTransfer : ValueStream
         MemoryBudget budget, TimeSpan timeout)
     {
         await AdmitAsync(budget, Start.MessageLength, GetWindow(budget), timeout);
-        byte[] message = GC.AllocateUninitializedArray<byte>((int)Start.MessageLength);
+        byte[] message = ByteArrays.Allocate((int)Start.MessageLength);
         Start.Head.CopyTo(message);
         for (Memory<byte> free = message.AsMemory(Start.Head.Length); !free.IsEmpty;)
         {

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 
@@ -17,24 +16,16 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     /// <summary>The largest capacity that is not counted. The connection limit bounds these buffers.</summary>
     public const int MaxUncountedBytes = 32 << 10;
 
-    /// <summary>The largest capacity of which the pool retains enough arrays for several busy connections.</summary>
+    /// <summary>The largest capacity up to which arrays are pooled in a few fixed sizes.</summary>
     public const int MaxMediumBytes = 128 << 10;
 
-    private const int MinCapacity = 4 << 10;
+    /// <summary>The smallest capacity of an array.</summary>
+    public const int MinCapacity = 4 << 10;
+
     private const int MaxCapacity = 1 << 30;
-    private const int MaxSharedPoolBytes = MaxUncountedBytes;
 
     /// <summary>The capacity above which copying the contents is avoided, because it doubles their memory.</summary>
     private const int MaxCopiedBytes = 1 << 20;
-
-    /// <summary>The number of unused arrays of each size that <see cref="MediumPool"/> retains.</summary>
-    private const int MaxMediumArrays = 16;
-
-    /// <summary>The pool for arrays of which the shared pool would retain too many for a small heap.</summary>
-    private static readonly ArrayPool<byte> MediumPool =
-        Poison.Wrap(ArrayPool<byte>.Create(MaxMediumBytes, MaxMediumArrays));
-
-    private static readonly ArrayPool<byte> LargePool = Poison.Wrap(new WeakArrayPool());
 
     private byte[] _array = [];
     private int _capacity;
@@ -46,6 +37,8 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     private bool _isLent;
 
     public int Length => _end - _start;
+
+    public int Capacity => _capacity;
 
     /// <summary>Whether the buffer holds memory of the budget, or its spare.</summary>
     public bool IsCounted => _reservedBytes > 0 || _spareBytes > 0;
@@ -107,7 +100,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     public ReadOnlyMemory<byte> Share(ReadOnlySpan<byte> bytes)
     {
         bool isWorthSharing = _capacity > MaxCopiedBytes && bytes.Length > _capacity / 4 * 3;
-        if (!isWorthSharing || !_array.AsSpan().Overlaps(bytes, out int start)) return bytes.ToArray();
+        if (!isWorthSharing || !_array.AsSpan().Overlaps(bytes, out int start)) return Copy(bytes);
 
         _isShared = true;
         return _array.AsMemory(start, bytes.Length);
@@ -119,7 +112,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     /// </summary>
     public ReadOnlyMemory<byte> Lend(ReadOnlySpan<byte> bytes)
     {
-        if (!_array.AsSpan().Overlaps(bytes, out int start)) return bytes.ToArray();
+        if (!_array.AsSpan().Overlaps(bytes, out int start)) return Copy(bytes);
 
         _isLent = true;
         return _array.AsMemory(start, bytes.Length);
@@ -156,6 +149,17 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
         else if (_capacity > MaxUncountedBytes && Length < _capacity / 4) TryResize(RoundUp(Length));
     }
 
+    /// <summary>
+    /// Replaces an array that the budget does not count with the smallest one for the contents, unless its capacity is
+    /// at most <paramref name="maxKeptCapacity"/>. Releases the array if the buffer is empty.
+    /// </summary>
+    public void ShrinkIfUncounted(int maxKeptCapacity)
+    {
+        if (IsCounted) return;
+        if (Length == 0) Clear();
+        else if (_capacity > maxKeptCapacity && RoundUp(Length) < _capacity) TryResize(RoundUp(Length));
+    }
+
     /// <summary>Discards the contents and releases the array. The buffer remains usable.</summary>
     public void Clear()
     {
@@ -169,31 +173,16 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     private static int RoundUp(long bytes) =>
         (int)BitOperations.RoundUpToPowerOf2((uint)Math.Clamp(bytes, MinCapacity, MaxCapacity));
 
-    private static ArrayPool<byte> GetPool(int capacity) => capacity switch
+    private static byte[] Copy(ReadOnlySpan<byte> bytes)
     {
-        > MaxMediumBytes => LargePool,
-        > MaxSharedPoolBytes => MediumPool,
-        _ => BytePool.Shared,
-    };
-
-    private static byte[] Rent(int capacity)
-    {
-        try
-        {
-            return GetPool(capacity).Rent(capacity);
-        }
-        catch (OutOfMemoryException)
-        {
-            // Under a heap limit, a large array can be refused while half of the heap is free, because the collector
-            // keeps unused memory committed. Only an aggressive collection returns all of that memory at once.
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-            return GetPool(capacity).Rent(capacity);
-        }
+        byte[] copy = ByteArrays.Allocate(bytes.Length);
+        bytes.CopyTo(copy);
+        return copy;
     }
 
     private void ReleaseArray()
     {
-        if (_capacity > 0 && !IsReferenced) GetPool(_capacity).Return(_array);
+        if (_capacity > 0 && !IsReferenced) ByteArrays.Return(_array);
         _isShared = false;
         _isLent = false;
     }
@@ -209,8 +198,8 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
         if (needed > MaxCapacity) return false;
 
         // Move the contents to the front only if that frees as many bytes as it copies, so that the cost stays linear,
-        // or if a larger array would need the budget.
-        bool isWorthMoving = _start >= Length || _capacity == MaxUncountedBytes;
+        // or if the array is small.
+        bool isWorthMoving = _start >= Length || _capacity <= MaxUncountedBytes;
         if (needed <= _capacity && isWorthMoving && !IsReferenced)
         {
             Span.CopyTo(_array);
@@ -221,6 +210,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
 
         int doubled = RoundUp(Math.Max(needed, _capacity + 1L));
         int capacity = (int)Math.Max(needed, Math.Min(doubled, maxUsefulCapacity));
+        if (capacity <= MaxMediumBytes) capacity = RoundUp(capacity);
         if (capacity > MaxCopiedBytes && needed <= ExpectedLength) capacity = ExpectedLength;
         if (TryResize(capacity)) return true;
 
@@ -232,7 +222,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     private bool TryResize(int capacity)
     {
         if (!TryReserve(capacity)) return false;
-        byte[] array = Rent(capacity);
+        byte[] array = ByteArrays.Rent(capacity);
         Span.CopyTo(array);
         ReleaseArray();
         _array = array;

@@ -172,7 +172,7 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     private void Reallocate(int capacity)
     {
         heap.Add(GetHeapBytes(capacity));
-        byte[] buffer = GC.AllocateUninitializedArray<byte>(capacity);
+        byte[] buffer = ByteArrays.Allocate(capacity);
         Bytes.CopyTo(buffer);
         heap.Add(-GetHeapBytes(Capacity));
         _buffer = buffer;

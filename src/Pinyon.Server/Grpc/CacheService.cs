@@ -386,7 +386,7 @@ internal sealed class CacheService(
         Entry result = ToEntry(entry);
         if (stream is null) return result;
 
-        byte[] value = GC.AllocateUninitializedArray<byte>((int)entry.Length);
+        byte[] value = ByteArrays.Allocate((int)entry.Length);
         await stream.ReadExactlyAsync(value, context.CancellationToken);
         result.Value = ToBytes(value);
         return result;

@@ -53,7 +53,7 @@ internal static class LoadBufferAllocator
     private static byte[]? TryAllocate(int length)
     {
         if (length <= MaxSmallBytes) return new byte[length];
-        lock (AllocationLock) return TryMakeSpaceFor(length) ? GC.AllocateUninitializedArray<byte>(length) : null;
+        lock (AllocationLock) return TryMakeSpaceFor(length) ? ByteArrays.Allocate(length) : null;
     }
 
     private static bool TryMakeSpaceFor(int length)

@@ -44,6 +44,7 @@ internal static class ConnectionLimitSetup
             options.MaxWriteBufferSize = Math.Min(readBufferBytes, DefaultSendBufferSize);
             options.Backlog = Backlog;
         });
+        RetryingMemoryPoolFactory.AddTo(services);
         services.AddSingleton<SocketTransportFactory>();
         services.AddSingleton<IConnectionListenerFactory>(provider => new LimitedConnectionListenerFactory(
             provider.GetRequiredService<SocketTransportFactory>(),

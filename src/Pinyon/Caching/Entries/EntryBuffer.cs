@@ -65,7 +65,7 @@ internal ref struct EntryBuffer : IEntrySink
         int maxValueOffset = PrefixOffset + (info.IsMarked ? EntryPrefix.MaxLength : 0);
         int length = info.Length - maxValueOffset <= _maxLength ? (int)info.Length : maxValueOffset;
         if (_writer is not null) return _stored = _writer.GetSpan(length)[..length];
-        Array = length == 0 ? [] : GC.AllocateUninitializedArray<byte>(length);
+        Array = length == 0 ? [] : ByteArrays.Allocate(length);
         return _stored = Array;
     }
 

@@ -195,7 +195,7 @@ internal sealed class EntryEditor(
         }
 
         using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
-        byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : BytePool.Shared.Rent(length);
+        byte[] buffer = isLarge ? ByteArrays.Allocate(length) : BytePool.Shared.Rent(length);
         try
         {
             Span<byte> value = buffer.AsSpan(0, length);

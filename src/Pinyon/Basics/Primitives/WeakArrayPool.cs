@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Pinyon.Resp.Codec;
+namespace Pinyon.Primitives;
 
 /// <summary>
 /// A pool of large arrays that retains no memory: it reuses a returned array only until the garbage collector frees it.
@@ -39,7 +39,7 @@ internal sealed class WeakArrayPool : ArrayPool<byte>
             }
         }
 
-        return GC.AllocateUninitializedArray<byte>(minimumLength);
+        return ByteArrays.Allocate(minimumLength);
     }
 
     public override void Return(byte[] array, bool clearArray = false)
