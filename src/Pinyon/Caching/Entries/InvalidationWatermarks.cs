@@ -171,7 +171,7 @@ internal sealed class InvalidationWatermarks
         if (slots.IsEmpty) return;
         lock (_lock)
         {
-            foreach (int slot in slots) _slots.Raise(slot, version);
+            _slots.Raise(slots, version);
             _slotsRaisedDuringSweep |= slots;
             RaiseHighestLocked(version);
         }

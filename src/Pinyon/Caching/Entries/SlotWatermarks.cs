@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Placement;
 using Pinyon.Values;
 
@@ -9,56 +10,73 @@ namespace Pinyon.Entries;
 /// </summary>
 internal sealed class SlotWatermarks
 {
-    // The watermarks are allocated lazily in blocks of 128 slots, so a group whose slots never move uses only 1 KiB.
+    // A membership change drops scattered slots of every group with one version. A version for each slot would then
+    // take 128 KB in each group. Instead, each block of 64 slots lists its few distinct versions, with a mask of their
+    // slots. A block is immutable, and its masks do not overlap.
 
-    private const int BlockBits = 7;
-    private const int BlockLength = 1 << BlockBits;
+    private const int BlockBits = 6;
+    private const int BlockCount = KeySlot.Count >> BlockBits;
 
-    private readonly ulong[]?[] _blocks = new ulong[]?[KeySlot.Count >> BlockBits];
-    private int _blockCount;
+    /// <summary>The blocks, or null while no slot has a watermark.</summary>
+    private Watermark[][]? _blocks;
 
     /// <summary>Whether any slot has a watermark: a version at or below which its entries count as removed.</summary>
-    public bool Any => Volatile.Read(ref _blockCount) > 0;
+    public bool Any => Volatile.Read(ref _blocks) is not null;
 
-    public ulong Get(int slot) =>
-        Volatile.Read(ref _blocks[slot >> BlockBits]) is { } block
-            ? Volatile.Read(ref block[slot & (BlockLength - 1)])
-            : 0;
-
-    /// <summary>
-    /// Invalidates a slot's entries up to <paramref name="version"/>, by raising the slot's watermark to that version
-    /// unless it is already higher. Calls must not run concurrently.
-    /// </summary>
-    public void Raise(int slot, ulong version)
+    public ulong Get(int slot)
     {
-        ref ulong[]? block = ref _blocks[slot >> BlockBits];
-        if (block is null)
+        if (Volatile.Read(ref _blocks) is not { } blocks) return 0;
+        foreach (Watermark watermark in Volatile.Read(ref blocks[slot >> BlockBits]))
         {
-            Volatile.Write(ref block, new ulong[BlockLength]);
-            _blockCount++;
+            if ((watermark.Slots & (1UL << slot)) != 0) return watermark.Version;
         }
 
-        ref ulong watermark = ref block![slot & (BlockLength - 1)];
-        if (version > watermark) Volatile.Write(ref watermark, version);
+        return 0;
     }
 
     /// <summary>
-    /// Resets the watermarks of all slots except those in <paramref name="except"/>, and frees empty blocks. Calls must
-    /// not run concurrently.
+    /// Invalidates the entries of some slots up to <paramref name="version"/>, by raising each slot's watermark to that
+    /// version unless it is already higher. Calls must not run concurrently.
+    /// </summary>
+    public void Raise(SlotSet slots, ulong version)
+    {
+        Watermark[][] blocks = _blocks ?? [.. Enumerable.Repeat<Watermark[]>([], BlockCount)];
+        ulong[] masks = ToMasks(slots.Where(slot => Get(slot) < version));
+        for (int i = 0; i < BlockCount; i++)
+        {
+            if (masks[i] != 0) Volatile.Write(ref blocks[i], [new(version, masks[i]), .. Keep(blocks[i], ~masks[i])]);
+        }
+
+        Publish(blocks);
+    }
+
+    /// <summary>
+    /// Resets the watermarks of all slots except those in <paramref name="except"/>. Calls must not run concurrently.
     /// </summary>
     public void Reset(SlotSet except)
     {
-        for (int i = 0; i < _blocks.Length; i++)
-        {
-            if (_blocks[i] is not { } block) continue;
-            for (int j = 0; j < BlockLength; j++)
-            {
-                if (!except.Contains((i << BlockBits) + j)) Volatile.Write(ref block[j], 0);
-            }
-
-            if (block.AsSpan().ContainsAnyExcept(0UL)) continue;
-            Volatile.Write(ref _blocks[i], null);
-            _blockCount--;
-        }
+        if (_blocks is not { } blocks) return;
+        ulong[] masks = ToMasks(except);
+        for (int i = 0; i < BlockCount; i++) Volatile.Write(ref blocks[i], Keep(blocks[i], masks[i]));
+        Publish(blocks);
     }
+
+    private static ulong[] ToMasks(SlotSet slots)
+    {
+        ulong[] masks = new ulong[BlockCount];
+        foreach (int slot in slots) masks[slot >> BlockBits] |= 1UL << slot;
+        return masks;
+    }
+
+    /// <summary>Returns the watermarks of those slots of a block that are in a mask.</summary>
+    private static Watermark[] Keep(Watermark[] block, ulong mask) => block.Length == 0 || mask == 0
+        ? []
+        : [.. block.Select(each => each with { Slots = each.Slots & mask }).Where(static each => each.Slots != 0)];
+
+    private void Publish(Watermark[][] blocks) =>
+        Volatile.Write(ref _blocks, Array.Exists(blocks, static block => block.Length > 0) ? blocks : null);
+
+    /// <summary>A version, and the mask of the slots in one block whose watermark it is.</summary>
+    [StructLayout(LayoutKind.Auto)]
+    private readonly record struct Watermark(ulong Version, ulong Slots);
 }
