@@ -162,17 +162,25 @@ internal sealed class OutboundConnection
     }
 
     /// <summary>
-    /// Closes the connection because of a transport error, and fails all pending requests as unreachable.
+    /// Closes the connection because of an error, and fails all pending requests as unreachable. If this node has run
+    /// out of memory, they fail as busy instead, so that the member does not count as down.
     /// </summary>
-    public void Close(Exception error) => Close(PeerFailure.Unreachable, PeerExceptionFactory.Describe(error), error);
+    public void Close(Exception error)
+    {
+        if (error.GetBaseException() is OutOfMemoryException own) Close(PeerFailure.Busy, "out of memory", own);
+        else Close(PeerFailure.Unreachable, PeerExceptionFactory.Describe(error), error);
+    }
 
     /// <summary>
     /// Closes the connection and fails all pending requests with the given failure. Later calls have no effect.
     /// </summary>
     public void Close(PeerFailure failure, string reason, Exception? inner = null)
     {
+        // Without a failure of the reply, "busy" would mean that the member has not executed the requests.
+        bool wasNeverSent = Version == 0;
+        bool isReplyFailure = failure is PeerFailure.Busy && !wasNeverSent;
         PeerException exception =
-            PeerExceptionFactory.Create(failure, _member, reason, inner, wasNeverSent: Version == 0);
+            PeerExceptionFactory.Create(failure, _member, reason, inner, wasNeverSent, isReplyFailure);
         if (Interlocked.CompareExchange(ref _closeException, exception, null) is null)
         {
             _keepAlive.Stop();

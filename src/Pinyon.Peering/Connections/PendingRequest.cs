@@ -31,6 +31,16 @@ internal sealed class PendingRequest(PendingRequests owner, PeerRequest request)
 
     public ValueTask<PeerReply> ReplyTask => new(this, _core.Version);
 
+    /// <summary>Returns the exception with which a request fails.</summary>
+    /// <remarks>
+    /// A write is acknowledged without a replica whose request ends with a <see cref="PeerException"/>. The replica is
+    /// healthy if this node has run out of memory, so the write must fail instead.
+    /// </remarks>
+    public static Exception GetErrorForCaller(PeerRequest request, Exception error) =>
+        request.Operation is PeerOperation.Replicate && error is PeerException { IsOutOfMemory: true }
+            ? error.InnerException!
+            : error;
+
     /// <summary>Cancels the request when <paramref name="cancellationToken"/> is cancelled.</summary>
     public void RegisterCancellation(CancellationToken cancellationToken) =>
         _cancellationRegistration = cancellationToken.UnsafeRegister(
@@ -91,7 +101,7 @@ internal sealed class PendingRequest(PendingRequests owner, PeerRequest request)
         }
 
         if (exception is null) _core.SetResult(reply!);
-        else _core.SetException(exception);
+        else _core.SetException(GetErrorForCaller(request, exception));
         CountDown();
     }
 

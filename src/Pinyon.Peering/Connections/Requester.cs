@@ -55,10 +55,10 @@ internal sealed class Requester
     public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested) return ValueTask.FromCanceled<PeerReply>(cancellationToken);
-        if (timeout <= TimeSpan.Zero) return FailImmediately(CreateException(PeerFailure.TimedOut, ""));
+        if (timeout <= TimeSpan.Zero) return FailImmediately(request, CreateException(PeerFailure.TimedOut, ""));
         if (_writer.QueuedBytes > MaxQueuedBytes || !_pending.TryAdd(request, timeout, out PendingRequest? pending))
         {
-            return FailImmediately(_closeException ?? CreateException(
+            return FailImmediately(request, _closeException ?? CreateException(
                 PeerFailure.Busy,
                 $"{PendingRequests.MaxCount} requests, or {MaxQueuedBytes >> 20} MB, are already queued"));
         }
@@ -111,7 +111,7 @@ internal sealed class Requester
         {
             if (!_pending.TryAdd(request, timeout, out PendingRequest? pending, frameId + 1 + position))
             {
-                return FailImmediately(_closeException
+                return FailImmediately(request, _closeException
                     ?? CreateException(PeerFailure.Busy, "too many replies are due", isReplyFailure: true));
             }
 
@@ -165,7 +165,7 @@ internal sealed class Requester
         // A caller gets the exception of its own memory. A stream from the store fails if its pin was revoked, and
         // replication retries such a value only after a PeerException.
         transfer.OnFailed = error => _pending.TryFail(
-            id, request.Items[0].Stream is null ? error : CreateException(PeerFailure.Busy, error.Message));
+            id, request.Items[0].Stream is null ? error : CreateException(PeerFailure.Busy, error.Message, error));
         bool isCollection = request.Items is [{ Type: not EntryType.String }];
         int maxLength = _options.Limits.GetMaxMessageBytes(isStreamed: isCollection);
         try
@@ -223,7 +223,7 @@ internal sealed class Requester
             PeerFailure failure = (error as PeerException)?.Failure ?? PeerFailure.Busy;
             if (failure is PeerFailure.TooLarge) failure = PeerFailure.InvalidMessage;
             string reason = $"its reply was not received: {error.Message}";
-            _pending.TryFail(transfer.Id, CreateException(failure, reason, isReplyFailure: true));
+            _pending.TryFail(transfer.Id, CreateException(failure, reason, error, isReplyFailure: true));
             await transfer.DisposeAsync();
         }
     }
@@ -266,10 +266,10 @@ internal sealed class Requester
         return PeerExceptionFactory.CreateUndecodable(_member, reason);
     }
 
-    private ValueTask<PeerReply> FailImmediately(PeerException error)
+    private ValueTask<PeerReply> FailImmediately(PeerRequest request, PeerException error)
     {
         _pending.Observer?.OnFailure(error);
-        return ValueTask.FromException<PeerReply>(error);
+        return ValueTask.FromException<PeerReply>(PendingRequest.GetErrorForCaller(request, error));
     }
 
     private PeerException CreateRejectionException(FrameHeader frame, ReadOnlySpan<byte> message)
@@ -291,6 +291,11 @@ internal sealed class Requester
         };
     }
 
-    private PeerException CreateException(PeerFailure failure, string reason, bool isReplyFailure = false) =>
-        PeerExceptionFactory.Create(failure, _member, reason, isReplyFailure: isReplyFailure);
+    // Keeps only a cause that is a failed allocation. Other causes would be taken for errors of the connection.
+    private PeerException CreateException(
+        PeerFailure failure, string reason, Exception? cause = null, bool isReplyFailure = false)
+    {
+        var inner = cause?.GetBaseException() as OutOfMemoryException;
+        return PeerExceptionFactory.Create(failure, _member, reason, inner, isReplyFailure: isReplyFailure);
+    }
 }

@@ -35,7 +35,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     [Fact]
     public void Writes_that_exhaust_the_byte_limit_do_not_block_invalidations()
     {
-        var limiter = new PeerRequestLimiter(maxBytes: 100_000);
+        var limiter = new PeerRequestLimiter(maxBytes: 100_000, new PeerRequestLimiter.Totals());
         limiter.Acquire(PeerOperation.Set, 60_000);
         limiter.Acquire(PeerOperation.Set, 60_000);
 
@@ -43,6 +43,29 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
         limiter.HasPermit(PeerOperation.Invalidate).ShouldBeTrue();
         limiter.Release(PeerOperation.Set, 60_000);
         limiter.HasPermit(PeerOperation.Set).ShouldBeTrue();
+    }
+
+    [Fact]
+    public void The_byte_limit_covers_all_connections_but_leaves_each_a_little()
+    {
+        const int MaxBytes = 8 << 20;
+        const int RequestBytes = 60_000;
+        var totals = new PeerRequestLimiter.Totals();
+        PeerRequestLimiter[] connections = [.. Numbers(20).Select(_ => new PeerRequestLimiter(MaxBytes, totals))];
+        long admittedBytes = 0;
+
+        foreach (PeerRequestLimiter connection in connections)
+        {
+            connection.HasPermit(PeerOperation.Set).ShouldBeTrue();
+            for (; connection.HasPermit(PeerOperation.Set); admittedBytes += RequestBytes)
+            {
+                connection.Acquire(PeerOperation.Set, RequestBytes);
+            }
+
+            connection.HasPermit(PeerOperation.Load).ShouldBeTrue();
+        }
+
+        admittedBytes.ShouldBeLessThan(MaxBytes + (20 * (PeerRequestLimiter.GuaranteedBytes + RequestBytes)));
     }
 
     [Fact]

@@ -28,6 +28,9 @@ internal sealed record PeerPortContext(IPeerHandler Handler, ILogger Logger, Tim
     /// <inheritdoc cref="MemoryPlan.WaitingRequestBytes"/>
     public long MaxWaitingRequestBytes { get; init; } = MemoryPlan.Largest.WaitingRequestBytes;
 
+    /// <inheritdoc cref="PeerRequestLimiter.Totals"/>
+    public PeerRequestLimiter.Totals WaitingRequests { get; } = new();
+
     /// <summary>One permit for each application that may be connected as a client.</summary>
     public MemoryBudget ClientPermits { get; init; } = new(int.MaxValue);
 

@@ -12,7 +12,8 @@ namespace Pinyon.Peering.Connections.Serving;
 /// lock between them, because only the connection's I/O thread calls them.
 /// </remarks>
 /// <param name="maxBytes">The total message size at which a category accepts no more requests.</param>
-internal sealed class PeerRequestLimiter(long maxBytes)
+/// <param name="totals">The sizes on all connections of the port, to which the same limit applies.</param>
+internal sealed class PeerRequestLimiter(long maxBytes, PeerRequestLimiter.Totals totals)
 {
     // The maximum number of in-progress requests in each category:
     //   * Urgent requests (invalidation and replication) have their own limit, because other requests wait for them.
@@ -22,6 +23,9 @@ internal sealed class PeerRequestLimiter(long maxBytes)
     public const int MaxUrgent = 4_096;
     public const int MaxLoads = 16_384;
     public const int MaxOthers = 4_096;
+
+    /// <summary>The size of a connection's requests in one category that other connections cannot take away.</summary>
+    public const int GuaranteedBytes = 128 << 10;
 
     private const int Urgent = 0;
     private const int Loads = 1;
@@ -35,8 +39,11 @@ internal sealed class PeerRequestLimiter(long maxBytes)
     public bool HasPermit(PeerOperation operation)
     {
         int category = CategoryOf(operation);
-        return Volatile.Read(ref _inProgress[category]) < Limits[category]
-            && Volatile.Read(ref _bytesInProgress[category]) < maxBytes;
+        long bytes = Volatile.Read(ref _bytesInProgress[category]);
+        if (Volatile.Read(ref _inProgress[category]) >= Limits[category] || bytes >= maxBytes) return false;
+
+        // A write skips a replica that rejects it, so urgent requests do not depend on other connections.
+        return category is Urgent || bytes < GuaranteedBytes || Volatile.Read(ref totals.Bytes[category]) < maxBytes;
     }
 
     public void Acquire(PeerOperation operation, int messageBytes) => Add(CategoryOf(operation), 1, messageBytes);
@@ -47,11 +54,19 @@ internal sealed class PeerRequestLimiter(long maxBytes)
     {
         Interlocked.Add(ref _inProgress[category], requests);
         Interlocked.Add(ref _bytesInProgress[category], bytes);
+        Interlocked.Add(ref totals.Bytes[category], bytes);
     }
 
     private static int CategoryOf(PeerOperation operation)
     {
         if (operation.WaitsForLoads()) return Loads;
         return operation.IsUrgent() ? Urgent : Others;
+    }
+
+    /// <summary>The size of the requests that are in progress on all connections of a peer port.</summary>
+    internal sealed class Totals
+    {
+        /// <summary>The size for each category, in bytes.</summary>
+        public long[] Bytes { get; } = new long[Limits.Length];
     }
 }

@@ -30,7 +30,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
     private static readonly TimeSpan DefaultBudgetTimeout = TimeSpan.FromSeconds(5);
 
     private readonly FrameWriter _writer = connection.Writer;
-    private readonly PeerRequestLimiter _limiter = new(context.MaxWaitingRequestBytes);
+    private readonly PeerRequestLimiter _limiter = new(context.MaxWaitingRequestBytes, context.WaitingRequests);
     private readonly ConcurrentDictionary<uint, CancellationTokenSource> _cancellable = [];
     private CancellationTokenSource? _spareCancellation;
     private long _transferBytes;

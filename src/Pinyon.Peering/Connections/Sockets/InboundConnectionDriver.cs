@@ -63,6 +63,10 @@ internal sealed class InboundConnectionDriver : IDisposable
             bool isOpen = _initialBytes.IsEmpty || await ReceiveAsync(_initialBytes.Length);
             if (isOpen) await _reader.ReadAllAsync(() => _connection.ReceiveBuffer, ReceiveAsync);
         }
+        catch (OutOfMemoryException)
+        {
+            _connection.Close("This node's heap is full. Lower --memory, or add memory.");
+        }
         catch (Exception)
         {
             // A reset, a TLS error and a disposed stream all end the connection. A member connects again.

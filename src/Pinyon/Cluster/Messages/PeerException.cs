@@ -21,6 +21,9 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     public bool IsConnectionRefused => !IsForwarded
         && InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused } or ForeignNodeException;
 
+    /// <summary>Whether this node has failed to allocate memory, which says nothing about the peer.</summary>
+    public bool IsOutOfMemory => InnerException is OutOfMemoryException;
+
     /// <summary>Whether the connection went to a port forward, which can end while the peer keeps running.</summary>
     public bool IsForwarded { get; init; }
 
@@ -75,8 +78,8 @@ internal enum PeerFailure : byte
     InvalidMessage,
 
     /// <summary>
-    /// The request failed because of overload. Either too many requests are queued for the peer, or one of the two
-    /// nodes timed out waiting for memory in its message budget. The request had no effect, unless
+    /// The request failed because of overload: too many requests are queued for the peer, one of the two nodes timed
+    /// out waiting for memory in its message budget, or this node's heap is full. The request had no effect, unless
     /// <see cref="PeerException.IsReplyFailure"/> is set.
     /// </summary>
     Busy,
