@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Connections;
 /// </summary>
 /// <remarks>
 /// A command waits for this memory, so it acquires its resources in a fixed order: its input buffer, memory for keys,
-/// memory for values, <see cref="RespServer.ReadMemory"/>, and then the budgets for messages between members.
+/// memory for values, <see cref="RespServer.TransitMemory"/>, and then the budgets for messages between members.
 /// </remarks>
 internal sealed class CommandMemory(RespSession session)
 {
@@ -28,6 +28,9 @@ internal sealed class CommandMemory(RespSession session)
     /// <summary>The length of the replies that <c>EXEC</c> keeps in the memory for values.</summary>
     public long RetainedBytes { get; set; }
 
+    /// <summary>The moving average of the lengths of the values that the connection's pipelines have read.</summary>
+    public int AverageValueLength { get; private set; }
+
     public bool IsHeld => _keys.Bytes + _values.Bytes > 0;
 
     /// <summary>Whether any command waits for memory that this connection can hold.</summary>
@@ -41,6 +44,14 @@ internal sealed class CommandMemory(RespSession session)
     public static CacheException CreateBusyError() => new(
         CacheFailure.Busy,
         "Other clients' large commands are using the node's memory. Retry later, or send a smaller command.");
+
+    /// <summary>Updates <see cref="AverageValueLength"/> with the total length of the replies to some reads.</summary>
+    public void RecordReads(int count, long replyBytes)
+    {
+        // A longer value is streamed.
+        int length = (int)Math.Clamp(replyBytes / count, 0, UnreservedBytes);
+        AverageValueLength = (AverageValueLength + length) / 2;
+    }
 
     /// <summary>Waits for the memory to process keys, unless an enclosing command has reserved it.</summary>
     /// <exception cref="CacheException">The memory did not become free in time.</exception>

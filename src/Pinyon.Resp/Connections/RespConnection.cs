@@ -17,13 +17,23 @@ namespace Pinyon.Resp.Connections;
 /// would deadlock with them. This connection keeps reading, and stores whichever is smaller: it runs commands while the
 /// unsent replies are shorter than the waiting commands, and otherwise lets the commands accumulate.
 /// </para>
+/// <para>
+/// While it waits for other members or for memory, a connection holds only its allowance without a reservation: either
+/// <see cref="ReadBytes"/> of input and a small pipeline, or one command of up to
+/// <see cref="ByteBuffer.MaxUncountedBytes"/>.
+/// </para>
 /// </remarks>
 internal sealed class RespConnection : IDisposable
 {
     /// <summary>The size of the replies after which they are sent although more commands have arrived.</summary>
     public const int FlushBytes = 24 << 10;
 
-    private const int ReadBytes = 16 << 10;
+    /// <summary>The capacity of the input buffer, unless a command needs more.</summary>
+    public const int ReadBytes = 16 << 10;
+
+    /// <summary>The size of the unsent replies that a connection keeps while it waits for its commands.</summary>
+    public const int MaxIdleOutputBytes = ByteBuffer.MinCapacity;
+
     private const int MinReadBytes = 2 << 10;
 
     /// <summary>The largest ratio of the input buffer's capacity to the received part of a command.</summary>
@@ -42,6 +52,8 @@ internal sealed class RespConnection : IDisposable
     private readonly ConnectionSignal _signal;
     private readonly DisconnectMonitor _disconnect;
     private readonly CancellationTokenSource _closed = new();
+    private readonly LinkedListNode<RespConnection> _placeInQueue;
+    private InputQueue? _inputQueue;
     private volatile string? _finalError;
     private volatile bool _isClosing;
     private bool _isClosed;
@@ -56,9 +68,13 @@ internal sealed class RespConnection : IDisposable
     /// <summary>The reservation that <see cref="BeginStall"/> has made.</summary>
     private int _stallBytes;
 
+    /// <summary>The reservation that <see cref="TryDeferSend"/> has made.</summary>
+    private int _deferredBytes;
+
     public RespConnection(RespServer server, IConnectionTransport transport, long id, bool isClusterMode)
     {
         _server = server;
+        _placeInQueue = new LinkedListNode<RespConnection>(this);
         _disconnect = new DisconnectMonitor(server.Time);
         _signal = new ConnectionSignal { OnInputEnded = _disconnect.OnInputEnded };
         Transport = transport;
@@ -147,7 +163,8 @@ internal sealed class RespConnection : IDisposable
                     IsTransferring = false;
                     IsExecuting = true;
                     _dispatcher.Parser.Trim();
-                    if (Output.Buffer.IsCounted) Output.Buffer.Trim();
+                    Input.ShrinkIfUncounted(maxKeptCapacity: ReadBytes);
+                    TrimOutput();
                     await _dispatcher.CompleteAsync();
                     IsExecuting = false;
                     Input.EndLoan();
@@ -161,7 +178,12 @@ internal sealed class RespConnection : IDisposable
                 // 2. Send their replies together.
                 _disconnect.OnProgress();
                 Input.Trim();
-                if (Output.Length > 0 && Transport.TryDeferSend()) await _signal.WaitAsync();
+                if (Output.Length > 0 && TryDeferSend())
+                {
+                    await _signal.WaitAsync();
+                    EndDeferral();
+                }
+
                 Send();
                 if (!IsOpen || (needsInput && _hasInputEnded)) break;
 
@@ -200,6 +222,20 @@ internal sealed class RespConnection : IDisposable
 
         IsTransferring = false;
         if (IsClosed) throw new OperationCanceledException(Closed);
+    }
+
+    /// <inheritdoc cref="RespSession.TrimOutput"/>
+    public void TrimOutput()
+    {
+        if (Output.Buffer.Capacity <= MaxIdleOutputBytes) return;
+        if (Output.Length > MaxIdleOutputBytes && !Session.HoldsLocks && !_dispatcher.DropMutedReply())
+        {
+            FlushCount++;
+            Send();
+        }
+
+        Output.Buffer.Trim();
+        Output.Buffer.ShrinkIfUncounted(MaxIdleOutputBytes);
     }
 
     /// <inheritdoc cref="RespSession.TryPush"/>
@@ -284,6 +320,7 @@ internal sealed class RespConnection : IDisposable
         Input.Clear();
         Output.Dispose();
         EndStall();
+        LeaveInputQueue();
         Memory.Release();
         Session.Features.Clear();
         _dispatcher.Dispose();
@@ -351,6 +388,25 @@ internal sealed class RespConnection : IDisposable
         return savesMemory && Output.Buffer.TryEnsureFree(2 * FlushBytes);
     }
 
+    /// <summary>Returns whether the replies wait until other connections have run. Many replies need memory.</summary>
+    private bool TryDeferSend()
+    {
+        int bytes = Output.Buffer.Capacity;
+        if (bytes <= MaxIdleOutputBytes) return Transport.TryDeferSend();
+        if (!_server.TryReserveForSpeed(bytes)) return false;
+
+        _deferredBytes = bytes;
+        if (Transport.TryDeferSend()) return true;
+        EndDeferral();
+        return false;
+    }
+
+    private void EndDeferral()
+    {
+        if (_deferredBytes > 0) _server.Buffers.Release(_deferredBytes);
+        _deferredBytes = 0;
+    }
+
     private void Send()
     {
         while (Output.Length > 0)
@@ -369,8 +425,11 @@ internal sealed class RespConnection : IDisposable
     private bool Receive()
     {
         IsWaitingForMemory = false;
-        if (_hasInputEnded || !Transport.CanReceive || !TryMakeRoomForInput()) return false;
-        int received = Transport.Receive(Input.FreeSpan);
+        bool hasRoom = !_hasInputEnded && Transport.CanReceive && TryMakeRoomForInput();
+        if (!IsWaitingForMemory) LeaveInputQueue();
+        if (!hasRoom) return false;
+
+        int received = Transport.Receive(GetReceiveSpan());
         _hasInputEnded = received == IConnectionTransport.Ended;
         if (received <= 0) return _hasInputEnded;
 
@@ -387,26 +446,65 @@ internal sealed class RespConnection : IDisposable
         // A client without a token must not take memory from the budget.
         if (Session.Grant is null && Input.Length > CommandLimits.MaxUnauthenticatedBytes + MinReadBytes) return false;
         if (Input.Length >= _server.Options.MaxWaitingCommandBytes && !CanWriteMore()) return false;
-        int expectedBytes = _dispatcher.Parser.ExpectedBytes;
-        int maxUsefulCapacity = expectedBytes > Input.Length ? expectedBytes + ReadBytes : int.MaxValue;
+        if (Input.Capacity < ReadBytes) return Input.TryEnsureFree(ReadBytes - Input.Length);
 
         // Doubling copies a large value again and again, but keeps a client from taking memory that it does not fill.
+        // While memory is scarce, a command gets all of it or none, because the parts of many would fill the budget.
+        int expectedBytes = _dispatcher.Parser.ExpectedBytes;
         int missingBytes = expectedBytes - Input.Length;
+        int maxUsefulCapacity = missingBytes > 0 ? expectedBytes + ReadBytes : int.MaxValue;
         bool growsAtOnce = missingBytes > MinReadBytes && expectedBytes <= MaxGrowthFactor * (long)Input.Length;
         if (growsAtOnce && _server.HasSpareMemory(expectedBytes)) Input.TryEnsureFree(missingBytes, maxUsefulCapacity);
-        if (Input.TryEnsureFree(MinReadBytes, maxUsefulCapacity)) return true;
+        bool needsAll = missingBytes > 0 && Input.Length > ReadBytes - MinReadBytes && !_server.HasSpareMemory();
+        int bytes = needsAll ? missingBytes : MinReadBytes;
+        if (Input.FreeSpan.Length >= Math.Min(bytes, MinReadBytes)) return true;
 
-        // Try once more after registering, because memory may have been released in between.
-        _server.Buffers.NotifyOnRelease(Wake);
-        if (Input.TryEnsureFree(MinReadBytes, maxUsefulCapacity)) return true;
+        if (IsFirstInQueue((long)Input.Length + bytes))
+        {
+            if (Input.TryEnsureFree(bytes, maxUsefulCapacity)) return true;
+
+            // Try once more after registering, because memory may have been released in between.
+            _server.Buffers.NotifyOnRelease(Wake);
+            if (Input.TryEnsureFree(bytes, maxUsefulCapacity)) return true;
+        }
+
         IsWaitingForMemory = Output.Length == 0;
         return false;
+    }
+
+    /// <summary>Returns whether the input may try to grow to a size. Otherwise the connection is woken later.</summary>
+    private bool IsFirstInQueue(long bytes)
+    {
+        // The first in the queue may need the memory of an input that is counted already. And a connection with unsent
+        // replies would make the queue wait for its client.
+        if (bytes <= ByteBuffer.MaxUncountedBytes || Input.IsCounted || Output.Length > 0) return true;
+        _inputQueue ??= _server.GetInputQueue(bytes);
+        return _inputQueue.Join(_placeInQueue);
+    }
+
+    private void LeaveInputQueue()
+    {
+        _inputQueue?.Leave(_placeInQueue);
+        _inputQueue = null;
+    }
+
+    /// <summary>
+    /// Returns the space for the next read. While memory is scarce, an uncounted buffer that has grown for one command
+    /// receives little more than that command, so that it can shrink while the command runs.
+    /// </summary>
+    private Span<byte> GetReceiveSpan()
+    {
+        Span<byte> free = Input.FreeSpan;
+        if (Input.Capacity <= ReadBytes || Input.IsCounted || _server.HasSpareMemory()) return free;
+        int wantedLength = Math.Max(Math.Max(_dispatcher.Parser.ExpectedBytes, Input.Length) + MinReadBytes, ReadBytes);
+        return free[..Math.Min(wantedLength - Input.Length, free.Length)];
     }
 
     private ValueTask YieldIfBusyAsync()
     {
         if (++_turns < MaxConsecutiveTurns) return ValueTask.CompletedTask;
         _turns = 0;
+        Output.Buffer.Trim();
         return YieldAsync();
 
         static async ValueTask YieldAsync() => await Task.Yield();

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
 
@@ -27,6 +28,8 @@ internal sealed class RespServer : IAsyncDisposable
     private readonly Func<RespSession, ICommandExecutor> _createExecutor;
     private readonly TaskCompletionSource _drained = new();
     private readonly Lock _lock = new();
+    private readonly InputQueue _mediumInputs = new();
+    private readonly InputQueue _largeInputs = new();
     private readonly ITimer _watchdogTimer;
     private readonly long _startedAt;
 
@@ -60,7 +63,7 @@ internal sealed class RespServer : IAsyncDisposable
         };
         KeyMemory = new MemoryBudget(options.BufferBytes / 4, time, memory);
         ValueMemory = new MemoryBudget(options.BufferBytes / 2, time, memory);
-        ReadMemory = new MemoryBudget(options.BufferBytes / 4, time);
+        TransitMemory = new MemoryBudget(options.BufferBytes / 4, time, memory, share: 1.0 / 8);
         SubscriptionMemory = new MemoryBudget(options.BufferBytes / 2, time, memory, share: 1.0 / 32);
         ConnectionPermits = new MemoryBudget(options.MaxConnections);
         _nextSessionId = options.FirstSessionId;
@@ -89,11 +92,11 @@ internal sealed class RespServer : IAsyncDisposable
     public MemoryBudget ValueMemory { get; }
 
     /// <summary>
-    /// The memory for values that did not fit in a small pipeline, while they arrive from their owners. Unlike
-    /// <see cref="ValueMemory"/>, it is released before the reply is written, so a slow client cannot hold it.
-    /// It has no parent, because it bounds memory that belongs to the fixed share of the connections.
+    /// The memory for commands and values that no pipeline's reservation covers, while they travel to or from their
+    /// owners. Unlike <see cref="ValueMemory"/>, it is released before the reply is written, so a slow client cannot
+    /// hold it.
     /// </summary>
-    public MemoryBudget ReadMemory { get; }
+    public MemoryBudget TransitMemory { get; }
 
     /// <summary>The memory for the subscriptions of all clients.</summary>
     public MemoryBudget SubscriptionMemory { get; }
@@ -180,6 +183,16 @@ internal sealed class RespServer : IAsyncDisposable
 
     /// <summary>Returns whether so little buffer memory is used that some may be spent on speed.</summary>
     public bool HasSpareMemory(long addedBytes = 0) => Buffers.UsedBytes + addedBytes < Buffers.MaxBytes / 4;
+
+    /// <summary>
+    /// Reserves buffer memory for work that can do without it. Such work uses only half of the budget, so that it never
+    /// makes a command wait.
+    /// </summary>
+    public bool TryReserveForSpeed(long bytes) =>
+        Buffers.UsedBytes + bytes <= Buffers.MaxBytes / 2 && Buffers.TryReserve(bytes);
+
+    /// <summary>Returns the queue for a command's size. Medium commands do not wait behind large ones.</summary>
+    public InputQueue GetInputQueue(long bytes) => bytes <= ByteBuffer.MaxMediumBytes ? _mediumInputs : _largeInputs;
 
     /// <summary>
     /// Frees the <see cref="ExcessBytes"/> by closing the clients that have not read for the longest time.

@@ -100,6 +100,9 @@ internal sealed class RespSession
     /// <summary>The size of the unsent replies and push messages.</summary>
     public int OutputBytes => Math.Max(_connection.Output.Length, 0) + _connection.Pushes.Length;
 
+    /// <summary>The total size of the replies and push messages that have been written, sent or not.</summary>
+    public long WrittenBytes => _connection.BytesSent + _connection.Output.Length;
+
     /// <summary>The memory of the buffer budget that the received commands occupy.</summary>
     public int ReservedInputBytes => _connection.Input.ReservedBytes;
 
@@ -206,8 +209,11 @@ internal sealed class RespSession
     /// <exception cref="OperationCanceledException">The connection is closed.</exception>
     public ValueTask FlushAsync() => HoldsLocks ? default : _connection.FlushAsync();
 
-    /// <summary>Releases the output buffer if it is empty, and shrinks one that is mostly unused.</summary>
-    public void TrimOutput() => _connection.Output.Buffer.Trim();
+    /// <summary>
+    /// Frees most of the output buffer before a command waits, by sending its replies unless they are few. Unlike
+    /// <see cref="FlushAsync"/>, this method never waits for the client.
+    /// </summary>
+    public void TrimOutput() => _connection.TrimOutput();
 
     /// <summary>Runs no further command, and closes the connection when all replies have been sent.</summary>
     public void CloseAfterReply() => _connection.CloseAfterReply();

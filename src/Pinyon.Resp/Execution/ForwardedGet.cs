@@ -51,7 +51,7 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
     private CacheKey GetKey(Pipeline pipeline) => pipeline.Group.Api.Local.CreateKey(Stored[1], KeyHash);
 
     private ValueTask<ItemOutcome> ReadAloneAsync(Pipeline pipeline, bool isRepeated = false) =>
-        pipeline.Group.Api.LoadAtOwnerAsync(GetKey(pipeline), isRepeated, pipeline.Session.Closed);
+        pipeline.ReadAloneAsync(GetKey(pipeline), isRepeated);
 
     private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.WaitsForMissingKeys
         ? pipeline.Session.Features.GetOrAdd<StampedeGuard>()

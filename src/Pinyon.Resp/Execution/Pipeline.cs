@@ -22,8 +22,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     //   early replies  Commands that can complete at once do so only until their replies would fill a socket write.
     //   large commands A command with more keys, or one that copies large values, waits for CommandMemory.
     //
-    // A full-sized pipeline reserves memory in the buffer budget that all connections share. If the budget is scarce,
-    // the pipeline stays small instead, and takes turns with the others to read the values that do not fit.
+    // PipelineMemory lowers these limits while the memory that all connections share is scarce.
 
     /// <summary>The number of keys at which a pipeline takes no further commands.</summary>
     public const int MaxKeys = 128;
@@ -33,12 +32,6 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
     /// <summary>The total length of the values that are read ahead of their replies, in bytes.</summary>
     public const int MaxValueBytes = 512 << 10;
-
-    /// <summary>Replaces <see cref="MaxKeys"/> for a pipeline without a reservation.</summary>
-    public const int MaxUnreservedKeys = 16;
-
-    /// <summary>Replaces <see cref="MaxValueBytes"/> for a pipeline without a reservation.</summary>
-    public const int MaxUnreservedValueBytes = 32 << 10;
 
     private readonly List<ForwardedCommand> _commands = [];
     private List<Task>? _prerequisites;
@@ -53,8 +46,13 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <summary>The position of the last plain command on each key, or null until a script has joined.</summary>
     private Dictionary<ulong, int>? _lastUses;
 
-    private long _reservedBytes;
-    private bool _isFullSized;
+    private PipelineMemory _memory = new(session);
+
+    /// <summary>The number of keys that commands only set.</summary>
+    private int _setCount;
+
+    /// <summary>The command whose reply is written next.</summary>
+    private ForwardedCommand? _running;
 
     public RespSession Session => session;
 
@@ -67,9 +65,10 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// The writer for the reply of a command that completes before the pipeline's earlier commands, or null if the
     /// pipeline has no memory for that. The pipeline sends the reply in its turn.
     /// </summary>
-    public RespWriter? EarlyReplies => _earlyReplies?.Length >= RespConnection.FlushBytes || !TryGrowToFullSize()
-        ? null
-        : _earlyReplies ??= new RespWriter(session.Protocol);
+    public RespWriter? EarlyReplies =>
+        _earlyReplies?.Length >= RespConnection.FlushBytes || !_memory.TryGrowToFullSize()
+            ? null
+            : _earlyReplies ??= new RespWriter(session.Protocol);
 
     /// <summary>Whether the pipeline has a single command, which therefore needs no ordering.</summary>
     public bool HasOneCommand => _commands.Count == 1;
@@ -87,7 +86,10 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private bool WaitsForValues => WaitsForMissingKeys || group.Api.Options.HasLoader;
 
     /// <summary>Whether the batch has stayed small because the buffer budget is scarce.</summary>
-    private bool LacksReservation => _keyCount > 1 && !_isFullSized;
+    private bool LacksReservation => _keyCount > 1 && !_memory.IsFullSized;
+
+    /// <summary>The number of keys for which a reply may have a value.</summary>
+    private int ReadCount => _keyCount - _setCount;
 
     /// <summary>Returns whether a data command may join the pending commands.</summary>
     public bool CanAdd(DataCommand command, in CommandArguments arguments)
@@ -95,12 +97,13 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         // In a cluster of one node, the other commands wait instead, because they then run in order and atomically.
         if (command.Route is not DataRoute.Get && group.Api.Local.IsOnlyMember) return false;
         if (!IsSequential && !_order.MayJoin(command, arguments)) return false;
-        return HasRoom(command.CountKeys(arguments), arguments.Encoded.Length);
+        int keys = command.CountKeys(arguments);
+        return HasRoom(keys, arguments.Encoded.Length, reads: IsSet(command) ? 0 : keys);
     }
 
     /// <summary>Returns whether a script or a transaction may join the pending commands.</summary>
     public bool CanAdd(ForwardedCommand command) =>
-        (IsSequential || _order.MayJoin(command)) && HasRoom(command.KeyCount, command.Bytes);
+        (IsSequential || _order.MayJoin(command)) && HasRoom(command.KeyCount, command.Bytes, command.KeyCount);
 
     /// <summary>
     /// Returns whether a data command may run at once, because it has one key, which this node serves and no pending
@@ -139,6 +142,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         StoredCommand stored = IsLargeSet(command, arguments) ? session.Borrow(arguments) : session.Store(arguments);
         ForwardedCommand forwarded = CreateCommand(command, arguments, stored, isMissing);
         forwarded.Series = PipelineOrder.GetSeries(command, arguments);
+        if (IsSet(command)) _setCount += forwarded.KeyCount;
         Add(forwarded, arguments, startedAt);
     }
 
@@ -200,6 +204,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         }
 
         long? now = null;
+        long writtenBytes = session.WrittenBytes + early.Length;
         foreach (ForwardedCommand command in _commands)
         {
             int earlyEnd = command.EarlyRepliesEnd;
@@ -207,10 +212,17 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             copied = earlyEnd;
             long errorCount = output.ErrorCount;
             await FlushIfFullAsync(output);
+            _running = command;
             try
             {
-                ValueTask running = command.Index < 0 ? default : RunUntilAsync(command.Index);
-                if (!running.IsCompleted) now = null;
+                ValueTask running = default;
+                if (command.Index >= 0) running = HasOneCommand ? RunAloneAsync(command) : RunUntilAsync(command.Index);
+                if (!running.IsCompleted)
+                {
+                    now = null;
+                    if (LacksReservation && !HasOneCommand) session.TrimOutput();
+                }
+
                 await running;
                 ValueTask writing = command.WriteReplyAsync(this, output);
                 if (!writing.IsCompleted) now = null;
@@ -230,6 +242,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
         await ValueReplies.CopyAsync(session, early[copied..], output);
         output.CountError(_earlyReplies?.ErrorCount ?? 0);
+        if (ReadCount > 0) session.Memory.RecordReads(ReadCount, session.WrittenBytes - writtenBytes);
     }
 
     /// <summary>Replaces <see cref="Batch"/>, whose operations must all have been released.</summary>
@@ -246,11 +259,18 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         LacksReservation ? GetUnreservedOutcomeAsync(index) : Batch.GetOutcomeAsync(index, session.Closed);
 
     /// <summary>Reads a key whose value did not fit in a procedure's reply. A large value is streamed.</summary>
-    public ValueTask<ItemOutcome> ReadOmittedAsync(CacheKey key)
-    {
-        return LacksReservation ? ReadInTurnAsync(ReadAsync) : ReadAsync();
+    public ValueTask<ItemOutcome> ReadOmittedAsync(CacheKey key) => LacksReservation
+        ? ReadInTurnAsync(key, isRepeated: false, PipelineMemory.Copies * LocalAccessor.MaxCopiedLength)
+        : group.Api.LoadAtOwnerAsync(key, isRepeated: false, session.Closed);
 
-        ValueTask<ItemOutcome> ReadAsync() => group.Api.LoadAtOwnerAsync(key, isRepeated: false, session.Closed);
+    /// <summary>Reads the key of a GET outside the batch. A large value is streamed.</summary>
+    public ValueTask<ItemOutcome> ReadAloneAsync(CacheKey key, bool isRepeated)
+    {
+        // A slow loader must not hold turns. The value of a lone GET waits for no other, and is sent as it arrives.
+        long turnBytes = GetTurnBytes();
+        return turnBytes == 0 || group.Api.Options.HasLoader
+            ? group.Api.LoadAtOwnerAsync(key, isRepeated, session.Closed)
+            : ReadInTurnAsync(key, isRepeated, turnBytes);
     }
 
     /// <inheritdoc cref="RespProcedure.GetRepliesAsync"/>
@@ -264,9 +284,10 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public void Dispose()
     {
         _earlyReplies?.Dispose();
-        if (_reservedBytes > 0) session.Server.Buffers.Release(_reservedBytes);
-        _reservedBytes = 0;
+        _memory.Release();
     }
+
+    private static bool IsSet(DataCommand command) => command.Route is DataRoute.Set or DataRoute.MultiSet;
 
     // Nothing refers to the value of a plain SET after its reply, so the value can stay in the input buffer.
     private static bool IsLargeSet(DataCommand command, in CommandArguments arguments) =>
@@ -322,49 +343,83 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         return false;
     }
 
-    private bool HasRoom(int keys, long bytes)
+    private bool HasRoom(int keys, long bytes, int reads)
     {
-        if (_commandBytes + bytes > MaxCommandBytes) return false;
         int keyCount = _keyCount + keys;
-        return keyCount <= MaxUnreservedKeys || (keyCount <= MaxKeys && TryGrowToFullSize());
+        long commandBytes = _commandBytes + bytes;
+        return keyCount <= MaxKeys
+            && commandBytes <= MaxCommandBytes
+            && (_memory.IsFullSized || _memory.TryCover(keyCount, commandBytes, ReadCount + reads));
     }
 
     private OrderedBatch CreateBatch()
     {
-        long maxValueBytes = LocalAccessor.MaxCopiedLength;
-        int earlyBytes = 2 * (_earlyReplies?.Length ?? 0); // A buffer grows by doubling.
-        if (_keyCount > 1) maxValueBytes = TryGrowToFullSize() ? MaxValueBytes - earlyBytes : MaxUnreservedValueBytes;
+        long maxValueBytes = _keyCount > 1 ? ReserveValues() : LocalAccessor.MaxCopiedLength;
         OrderedBatch batch =
             group.Api.CreateBatch(Math.Min(_keyCount, MaxKeys), maxValueBytes, holdsMisses: WaitsForMissingKeys);
         batch.Disconnected = session.Disconnected;
         return batch;
     }
 
+    // Returns the total length of the values that the batch may read ahead of their replies.
+    private long ReserveValues()
+    {
+        int earlyBytes = 2 * (_earlyReplies?.Length ?? 0); // A buffer grows by doubling.
+        if (_memory.TryGrowToFullSize()) return MaxValueBytes - earlyBytes;
+
+        // A command with more keys has reserved the memory for them, and its bytes are in the input buffer.
+        bool isCovered =
+            _memory.TryCover(Math.Min(_keyCount, MaxKeys), Math.Min(_commandBytes, MaxCommandBytes), ReadCount);
+        int freeBytes = HasOneCommand ? PipelineMemory.FreeMultiKeyBytes : PipelineMemory.FreeBytes;
+        return isCovered ? Math.Max(_memory.EstimateValueBytes(ReadCount), freeBytes) : freeBytes;
+    }
+
+    // Returns the memory for which the pipeline's only command needs a turn, or 0 if it needs none.
+    private long GetTurnBytes()
+    {
+        long bytes = HasOneCommand ? _memory.GetLoneCommandBytes(_commandBytes, ReadCount) : 0;
+        return _memory.TryGrowTo(bytes) ? 0 : bytes;
+    }
+
+    private ValueTask<TransitTurn> WaitForTurnAsync(long bytes)
+    {
+        LocalAccessor local = group.Api.Local;
+        Member? owner = _running is { Row: DataCommand row, KeyCount: 1 } command
+            ? local.GetOwner(local.GetSlot(row.GetKey(command.Stored.Arguments, 0)))
+            : null;
+        return TransitTurn.WaitAsync(session, owner, bytes);
+    }
+
+    // Runs the operation of the pipeline's only command, in a turn if it needs one.
+    private ValueTask RunAloneAsync(ForwardedCommand command)
+    {
+        // Scripts and transactions can wait for further memory, so they must not hold a turn.
+        long turnBytes = command.Row is DataCommand ? GetTurnBytes() : 0;
+        return turnBytes == 0 ? RunUntilAsync(command.Index) : RunInTurnAsync(command.Index, turnBytes);
+    }
+
+    private async ValueTask RunInTurnAsync(int index, long bytes)
+    {
+        using TransitTurn turn = await WaitForTurnAsync(bytes);
+        await RunUntilAsync(index);
+    }
+
     private async ValueTask<ItemOutcome> GetUnreservedOutcomeAsync(int index)
     {
         await RunUntilAsync(index);
-        return Batch.NeedsRepeat(index)
-            ? await ReadInTurnAsync(() => Batch.GetOutcomeAsync(index, session.Closed))
-            : Batch[index];
+        if (!Batch.NeedsRepeat(index)) return Batch[index];
+
+        // A longer value is streamed, within the budgets for messages between members.
+        int length = Batch[index].OmittedLength;
+        using TransitTurn turn =
+            length > LocalAccessor.MaxCopiedLength ? default : await WaitForTurnAsync(PipelineMemory.Copies * length);
+        return await Batch.GetOutcomeAsync(index, session.Closed);
     }
 
-    private async ValueTask<ItemOutcome> ReadInTurnAsync(Func<ValueTask<ItemOutcome>> readAsync)
+    private async ValueTask<ItemOutcome> ReadInTurnAsync(CacheKey key, bool isRepeated, long bytes)
     {
-        // All connections can wait here at once, so each releases its output buffer first.
-        await session.FlushAsync();
-        session.TrimOutput();
-
-        FairShare memory = session.Server.ReadMemory.GetShare(session.TokenId);
-        bool isReserved = await memory.WaitAsync(LocalAccessor.MaxCopiedLength, CommandMemory.Timeout);
-        if (!isReserved) throw CommandMemory.CreateBusyError();
-        try
-        {
-            return await readAsync();
-        }
-        finally
-        {
-            memory.Release(LocalAccessor.MaxCopiedLength);
-        }
+        using TransitTurn turn = await WaitForTurnAsync(bytes);
+        return await group.Api.LoadAtOwnerAsync(key, isRepeated, session.Closed);
     }
 
     // Reserves memory for a command with so many keys that it is alone in the pipeline, or writes its error.
@@ -380,14 +435,5 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             output.WriteError(FailureErrors.ToError(exception));
             return false;
         }
-    }
-
-    private bool TryGrowToFullSize()
-    {
-        if (_isFullSized) return true;
-
-        _isFullSized = session.Server.HasSpareMemory() && session.Server.Buffers.TryReserve(MaxValueBytes);
-        if (_isFullSized) _reservedBytes += MaxValueBytes;
-        return _isFullSized;
     }
 }

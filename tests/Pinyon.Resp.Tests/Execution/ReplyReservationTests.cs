@@ -61,8 +61,8 @@ public sealed class ReplyReservationTests
                 keys.Select(key => cluster.Connect().PipelineAsync(commands.Replace("@", key).Split('|'))));
 
             replies.ShouldAllBe(each => string.Concat(each).Count(character => character == 'x') == 2 * ValueLength);
-            server.ReadMemory.Statistics.PeakBytes.ShouldBe(server.ReadMemory.MaxBytes);
-            server.ReadMemory.UsedBytes.ShouldBe(0);
+            server.TransitMemory.Statistics.PeakBytes.ShouldBeInRange(ValueLength, server.TransitMemory.MaxBytes);
+            server.TransitMemory.UsedBytes.ShouldBe(0);
         },
         options: new RespOptions { BufferBytes = 1 << 20 });
 

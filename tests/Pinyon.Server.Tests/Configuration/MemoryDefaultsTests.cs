@@ -45,8 +45,8 @@ public sealed class MemoryDefaultsTests
 
     // In smaller containers, the lower bounds of the shares exceed the working memory.
     [Theory]
-    [InlineData(false, 168)]
-    [InlineData(true, 212)]
+    [InlineData(false, 184)]
+    [InlineData(true, 236)]
     public void The_budgets_add_up_to_the_working_memory_in_containers_of_many_sizes(
         bool hasGrpcPort, long smallestMegabytes)
     {
@@ -55,13 +55,29 @@ public sealed class MemoryDefaultsTests
             long entryBytes = MemoryPlan.GetServerEntryBytes(limit, availableBytes: limit);
             MemoryPlan plan = MemoryPlan.ForServer(limit, entryBytes) with { HasGrpcPort = hasGrpcPort };
 
-            long clientBytes = (plan.ClientConnections * (32L << 10)) + (hasGrpcPort ? plan.GrpcCalls << 16 : 0);
+            long clientBytes = (plan.ClientConnections * (44L << 10)) + (hasGrpcPort ? plan.GrpcCalls << 16 : 0);
             long keyBytes = (4 * plan.QueueBytes) + (2 * plan.WatchedKeyBytes);
             long total = clientBytes + plan.PeerBufferBytes + keyBytes + plan.RequestBytes;
 
             if (limit >= smallestMegabytes * Megabyte) total.ShouldBe(plan.WorkingBytes);
-            total.ShouldBeLessThanOrEqualTo(plan.HeapBytes + (hasGrpcPort ? 8 * Megabyte : 0));
+            total.ShouldBeLessThanOrEqualTo(plan.HeapBytes + (hasGrpcPort ? 12 * Megabyte : 0));
         }
+    }
+
+    [Theory]
+    [InlineData(320, 1_000)]
+    [InlineData(192, 200)]
+    [InlineData(4096, 1_000)]
+    public void The_heap_of_many_groups_is_taken_from_the_entries_and_the_working_memory(long megabytes, int groups)
+    {
+        long limit = megabytes * Megabyte;
+        var few = MemoryPlan.ForServer(limit, MemoryPlan.GetServerEntryBytes(limit, limit));
+
+        var many = MemoryPlan.ForServer(limit, MemoryPlan.GetServerEntryBytes(limit, limit, groups), groups);
+
+        many.MaxGroups.ShouldBeGreaterThanOrEqualTo(groups);
+        (many.HeapBytes - many.WorkingBytes).ShouldBeGreaterThan(groups * (128L << 10));
+        (many.HeapBytes + many.EntryBytes).ShouldBe(few.HeapBytes + few.EntryBytes);
     }
 
     [Fact]
@@ -76,7 +92,7 @@ public sealed class MemoryDefaultsTests
         MemoryBudget[] parts =
         [
             resp.Buffers, resp.KeyMemory, resp.ValueMemory, resp.SubscriptionMemory, resp.Node.Budgets.RepliesSent,
-            resp.Node.Atomic.Memory,
+            resp.Node.Atomic.Memory, resp.TransitMemory,
         ];
 
         const int Bytes = 100_000;
@@ -88,7 +104,7 @@ public sealed class MemoryDefaultsTests
             while (part.TryReserve(Bytes)) total += Bytes;
         }
 
-        total.ShouldBeInRange(20 * Megabyte, 25 * Megabyte);
+        total.ShouldBeInRange(20 * Megabyte, options.Node.MemoryPlan.RequestBytes);
         parts.ShouldAllBe(part => part.UsedBytes > 0);
     }
 

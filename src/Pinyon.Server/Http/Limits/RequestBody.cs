@@ -6,7 +6,10 @@ namespace Pinyon.Server.Http.Limits;
 /// An HTTP request body that is buffered in memory. Disposing it returns its bytes to the memory budget for all request
 /// bodies.
 /// </summary>
-internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDisposable
+/// <param name="reader">The reader, which has the budget.</param>
+/// <param name="maxBytes">The size limit.</param>
+/// <param name="copies">How often each byte counts against the budget.</param>
+internal sealed class RequestBody(RequestBodyReader reader, int maxBytes, int copies) : IDisposable
 {
     private byte[] _buffer = [];
     private int _length;
@@ -17,6 +20,9 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
 
     /// <summary>The size limit of this body, in bytes.</summary>
     public int MaxBytes => maxBytes;
+
+    /// <summary>How often each byte counts against the budget.</summary>
+    public int Copies => copies;
 
     public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 
@@ -40,8 +46,8 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     {
         if (Reservation is null)
         {
-            if (!reader.TryReserve(size - _growthBytes, _growthBytes)) return false;
-            _growthBytes = size;
+            if (!reader.TryReserve((copies * size) - _growthBytes, _growthBytes)) return false;
+            _growthBytes = copies * size;
         }
 
         Resize(size);
@@ -85,7 +91,9 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     private void Resize(int size)
     {
         int oldSize = _buffer.Length;
-        Array.Resize(ref _buffer, size);
+        byte[] buffer = ByteArrays.Allocate(size);
+        Bytes.CopyTo(buffer);
+        _buffer = buffer;
         reader.OnBufferDiscarded(oldSize);
     }
 

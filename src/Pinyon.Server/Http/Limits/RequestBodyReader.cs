@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
+using Pinyon.Configuration;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -88,7 +89,9 @@ internal sealed class RequestBodyReader(
                 $"The body's encoding is {encoding}; send it without one.", StatusCodes.Status415UnsupportedMediaType);
         }
 
-        var body = new RequestBody(this, limit);
+        // A medium value is copied into frames for its owner and replica, which no other budget counts.
+        bool isMedium = request.ContentLength is > AlwaysAcceptedBytes and <= MemoryBudget.MaxUncountedBytes;
+        var body = new RequestBody(this, limit, isMedium ? MemoryPlan.CopiesPerValue : 1);
         try
         {
             await FillAsync(context, body, yieldsWhenStalled);
@@ -226,7 +229,7 @@ internal sealed class RequestBodyReader(
     {
         long? length = context.Request.ContentLength;
         int size = Math.Max((int)(length ?? 0), GetNextSize(context.Request, body));
-        long countedBytes = Math.Max(length ?? body.MaxBytes, MemoryBudget.MaxUncountedBytes + 1);
+        long countedBytes = Math.Max(body.Copies * (length ?? body.MaxBytes), MemoryBudget.MaxUncountedBytes + 1);
         BudgetReservation reservation =
             await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
         body.GrowWithin(reservation, size);

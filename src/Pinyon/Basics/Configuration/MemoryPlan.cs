@@ -9,7 +9,7 @@ namespace Pinyon.Configuration;
 /// </summary>
 internal sealed record MemoryPlan
 {
-    // The runtime's part is set aside first. The rest is divided as follows:
+    // The runtime's part and a server's groups are set aside first. The rest is divided as follows:
     //
     //                                       server      embedded node
     //   entries (native memory)             1/2         1/4, at most 256 MB
@@ -19,12 +19,12 @@ internal sealed record MemoryPlan
     //
     // The working memory is divided further. The limits on connections, calls and keys have fixed shares:
     //
-    //   client connections                  1/4
+    //   client connections                  1/4 for their buffers, and about 1/10 for their objects
     //   gRPC calls, if there is a port      1/8
     //   buffers of peer connections         1/16
     //   queues of keys, leases and patches  1/8, for four full queues
     //   tracked keys, and watched keys      1/32 each
-    //   request memory                      the rest, about 1/2
+    //   request memory                      the rest, about 2/5
     //
     // The request memory is the parent MemoryBudget of the budgets for bodies, buffers, collections and messages. Their
     // sizes below are maximums, which they reach only while the parent has memory to lend.
@@ -54,6 +54,21 @@ internal sealed record MemoryPlan
     /// <summary>The highest value of <see cref="CollectionHeapBytes"/>.</summary>
     public const long MaxCollectionHeapBytes = 1024 * Megabyte;
 
+    /// <summary>
+    /// How often the cluster holds a value that is too short to be streamed: at the client's node, at the owner, and in
+    /// a frame to the owner or a replica. A node reserves all copies for its own clients, and holds others' in return.
+    /// </summary>
+    public const int CopiesPerValue = 3;
+
+    /// <summary>The heap of a group in use: its tables, locks and counters, and two minutes of analysis.</summary>
+    public const long BytesPerGroup = 160 * Kilobyte;
+
+    /// <summary>The number of groups whose heap is included in the runtime's part.</summary>
+    public const int FreeGroups = 32;
+
+    /// <summary>The memory that a client connection may hold without a reservation, apart from TLS.</summary>
+    public const long AllowancePerConnection = BytesPerConnection + ObjectBytesPerConnection;
+
     private const long Kilobyte = 1 << 10;
     private const long Megabyte = 1 << 20;
 
@@ -64,8 +79,11 @@ internal sealed record MemoryPlan
     /// </summary>
     private const long MinHeapBytes = 44 * Megabyte;
 
-    /// <summary>The memory of a client connection that is sending a request: its objects and its read buffer.</summary>
+    /// <summary>The memory of a client connection for the bytes of its requests and replies.</summary>
     private const long BytesPerConnection = 32 * Kilobyte;
+
+    /// <summary>The memory of a client connection's objects, and of the smallest buffers while it waits.</summary>
+    private const long ObjectBytesPerConnection = 12 * Kilobyte;
 
     /// <summary>The additional memory of a client connection with TLS, which the TLS library allocates.</summary>
     private const long TlsBytesPerConnection = 96 * Kilobyte;
@@ -100,6 +118,9 @@ internal sealed record MemoryPlan
     /// <summary>The managed memory for requests, messages, connections and queues.</summary>
     public required long WorkingBytes { get; init; }
 
+    /// <summary>The managed memory of a server's groups, apart from the <see cref="FreeGroups"/>.</summary>
+    public long GroupBytes { get; init; }
+
     /// <summary>Whether the node accepts <see cref="GrpcCalls"/> from clients.</summary>
     public bool HasGrpcPort { get; init; }
 
@@ -108,7 +129,7 @@ internal sealed record MemoryPlan
 
     /// <summary>The working memory that the limits on connections, calls and keys can use together.</summary>
     public long FixedBytes =>
-        (ClientConnections * (BytesPerConnection + NativeBytesPerConnection))
+        (ClientConnections * (AllowancePerConnection + NativeBytesPerConnection))
         + (HasGrpcPort ? GrpcCalls * BytesPerGrpcCall : 0)
         + PeerBufferBytes
         + (4 * QueueBytes)
@@ -118,7 +139,12 @@ internal sealed record MemoryPlan
     public long RequestBytes => Math.Max(WorkingBytes - FixedBytes, MinWorkingBytes / 2);
 
     /// <summary>The limit of a server's managed heap in a container.</summary>
-    public long HeapBytes => Math.Max(WorkingBytes - (ClientConnections * NativeBytesPerConnection), MinHeapBytes);
+    public long HeapBytes =>
+        Math.Max(WorkingBytes - (ClientConnections * NativeBytesPerConnection), MinHeapBytes) + GroupBytes;
+
+    /// <summary>The number of groups that fit beside a server's entries and its smallest heap.</summary>
+    public long MaxGroups =>
+        FreeGroups + (Math.Max(GetUsableBytes(LimitBytes) - EntryBytes - MinHeapBytes, 0) / BytesPerGroup);
 
     /// <summary>Whether the entries leave less than <see cref="MinWorkingBytes"/> of the memory limit.</summary>
     public bool IsOvercommitted => EntryBytes > LimitBytes - GetRuntimeBytes(LimitBytes) - (MinWorkingBytes / 2);
@@ -172,7 +198,7 @@ internal sealed record MemoryPlan
     /// <summary>The number of unfinished TLS handshakes on the peer port.</summary>
     public int PeerTlsHandshakes => (int)(PeerBufferBytes / BytesPerTlsHandshake);
 
-    /// <summary>The total size of one member's requests of one kind that are waiting at this node.</summary>
+    /// <summary>The total size of other nodes' requests of one kind that are waiting at this node.</summary>
     public long WaitingRequestBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, 256 * Megabyte);
 
     /// <summary>The total key size of one replication stream, and the memory for load leases or patches.</summary>
@@ -215,19 +241,26 @@ internal sealed record MemoryPlan
     /// <summary>Returns a server's default memory budget for entries.</summary>
     /// <param name="limitBytes">The memory limit of the container or machine.</param>
     /// <param name="availableBytes">The part of the limit that no process uses at present.</param>
-    public static long GetServerEntryBytes(long limitBytes, long availableBytes) =>
-        Math.Max(Math.Min(GetUsableBytes(limitBytes), availableBytes) / 2, 16 * Megabyte);
+    /// <param name="groups">The number of groups that the server declares.</param>
+    public static long GetServerEntryBytes(long limitBytes, long availableBytes, int groups = 1)
+    {
+        long bytes = Math.Min(GetUsableBytes(limitBytes), availableBytes) - GetGroupBytes(groups);
+        long entryBytes = groups > FreeGroups ? Math.Min(bytes / 2, bytes - MinHeapBytes) : bytes / 2;
+        return Math.Max(entryBytes, 16 * Megabyte);
+    }
 
-    /// <summary>Returns the plan of a server, whose working memory is whatever the entries leave.</summary>
-    public static MemoryPlan ForServer(long limitBytes, long entryBytes) => new()
+    /// <summary>Returns the plan of a server, whose working memory is whatever entries and groups leave.</summary>
+    public static MemoryPlan ForServer(long limitBytes, long entryBytes, int groups = 1) => new()
     {
         LimitBytes = limitBytes,
         EntryBytes = entryBytes,
-        WorkingBytes = Math.Max(GetUsableBytes(limitBytes) - entryBytes, MinWorkingBytes),
+        GroupBytes = GetGroupBytes(groups),
+        WorkingBytes = Math.Max(GetUsableBytes(limitBytes) - entryBytes - GetGroupBytes(groups), MinWorkingBytes),
     };
 
     /// <summary>Returns the plan of a node that shares its process with an application.</summary>
-    /// <inheritdoc cref="GetServerEntryBytes" path="/param"/>
+    /// <param name="limitBytes">The memory limit of the container or machine.</param>
+    /// <param name="availableBytes">The part of the limit that no process uses at present.</param>
     public static MemoryPlan ForApplication(long limitBytes, long availableBytes) => new()
     {
         LimitBytes = limitBytes,
@@ -241,6 +274,8 @@ internal sealed record MemoryPlan
     /// </summary>
     public long GetExtraConnectionBytes(int maxConnections) =>
         Math.Max(WorkingBytes / 8, maxConnections * BytesPerConnection / 2);
+
+    private static long GetGroupBytes(int groups) => Math.Max(groups - FreeGroups, 0) * BytesPerGroup;
 
     private static long GetUsableBytes(long limitBytes) => Math.Max(limitBytes - GetRuntimeBytes(limitBytes), 0);
 

@@ -119,6 +119,16 @@ public sealed class RequestBodyReaderTests
     }
 
     [Fact]
+    public async Task A_medium_body_also_reserves_its_copies_for_the_owner_and_the_replica()
+    {
+        var bodies = new RequestBodyReader(100_000, 1_000_000, TimeProvider.System);
+
+        using (await bodies.ReadAsync(Request(new byte[30_000], true))) bodies.ReservedBytes.ShouldBe(90_000);
+
+        bodies.ReservedBytes.ShouldBe(0);
+    }
+
+    [Fact]
     public async Task A_timeout_that_fires_just_after_the_request_ends_does_not_throw()
     {
         CancellationToken token = TestContext.Current.CancellationToken;

@@ -1,0 +1,31 @@
+namespace Pinyon.Resp.Connections;
+
+/// <summary>
+/// Orders the connections that need buffer memory to receive a command. Only the first one asks the budget, so that no
+/// connection starves, and a release of memory wakes one connection instead of all.
+/// </summary>
+internal sealed class InputQueue
+{
+    private readonly Lock _lock = new();
+    private readonly LinkedList<RespConnection> _connections = [];
+
+    /// <summary>Appends a connection unless it is queued, and returns whether it is the first.</summary>
+    public bool Join(LinkedListNode<RespConnection> place)
+    {
+        lock (_lock)
+        {
+            if (place.List is null) _connections.AddLast(place);
+            return _connections.First == place;
+        }
+    }
+
+    /// <summary>Removes a queued connection. If it was the first, wakes the next one.</summary>
+    public void Leave(LinkedListNode<RespConnection> place)
+    {
+        lock (_lock)
+        {
+            if (_connections.First == place) place.Next?.Value.Wake();
+            _connections.Remove(place);
+        }
+    }
+}
