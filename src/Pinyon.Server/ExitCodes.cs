@@ -20,4 +20,7 @@ internal static class ExitCodes
     /// when the server stopped because another node has the same name.
     /// </summary>
     public const int BadConfiguration = 2;
+
+    /// <summary>The server stopped because its managed heap was full.</summary>
+    public const int HeapFull = 3;
 }

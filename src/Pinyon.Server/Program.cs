@@ -38,6 +38,7 @@ if (options.IsCheckOnly)
 }
 
 HeapLimit.Apply(options.Node.MemoryPlan);
+HeapWatchdog.Start(options.Node.MemoryPlan);
 if (options.Node.MemoryPlan.HasClientTls) NativeAllocator.ReturnLargeBlocks();
 try
 {

@@ -9,6 +9,7 @@ internal static class Program
     {
         [StoreFailureTests.FullHeapCommand] => StoreFailureTests.RunWithFullHeap(),
         [StoreFailureTests.FailedWriteCommand] => StoreFailureTests.RunFailedWrite(),
+        [ServerMemoryTests.StayFullCommand] => ServerMemoryTests.RunWithHeapThatStaysFull(),
         _ => ConsoleRunner.Run(arguments).GetAwaiter().GetResult(),
     };
 
