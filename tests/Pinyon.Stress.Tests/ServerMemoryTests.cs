@@ -30,7 +30,7 @@ public sealed class ServerMemoryTests(ITestOutputHelper output)
     [Fact]
     public async Task A_server_whose_heap_stays_full_exits_with_a_message()
     {
-        await using RunningProcess process = Program.Start("DOTNET_GCHeapHardLimit=0x2000000", StayFullCommand);
+        await using RunningProcess process = Program.Start("DOTNET_GCHeapHardLimit=0x4000000", StayFullCommand);
 
         (await process.ExitAsync(Token)).ShouldBe(ExitCodes.HeapFull, process.Output);
         process.Output.ShouldContain("--max-connections");

@@ -28,6 +28,7 @@ internal sealed class ConnectionWatchdog(RespConnection connection)
     private TimeSpan _stalledTime;
     private TimeSpan _slowTime;
     private long _lastBytes;
+    private long _lastDepartures;
     private long _bytesWhenLastFast;
 
     /// <summary>Closes the connection if it has exceeded a timeout, or if its token has been revoked.</summary>
@@ -36,9 +37,11 @@ internal sealed class ConnectionWatchdog(RespConnection connection)
     {
         RespSession session = connection.Session;
         long bytes = connection.BytesReceived + connection.BytesSent;
-        bool isStalled = connection.IsTransferring && bytes == _lastBytes;
+        long departures = connection.QueueDepartures;
+        bool isStalled = connection.IsTransferring && bytes == _lastBytes && departures == _lastDepartures;
         bool isSlow = HoldsMemoryForClient() && bytes - _bytesWhenLastFast < MinContendedBytes;
         _lastBytes = bytes;
+        _lastDepartures = departures;
         if (!isSlow) _bytesWhenLastFast = bytes;
 
         if (HasLasted(connection.IsLingering, ref _lingerTime, LingerTimeout))

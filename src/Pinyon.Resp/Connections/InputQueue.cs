@@ -9,6 +9,9 @@ internal sealed class InputQueue
     private readonly Lock _lock = new();
     private readonly LinkedList<RespConnection> _connections = [];
 
+    /// <summary>The number of connections that have left from the front, which shows that the queue moves.</summary>
+    public long Departures { get; private set; }
+
     /// <summary>Appends a connection unless it is queued, and returns whether it is the first.</summary>
     public bool Join(LinkedListNode<RespConnection> place)
     {
@@ -24,7 +27,12 @@ internal sealed class InputQueue
     {
         lock (_lock)
         {
-            if (_connections.First == place) place.Next?.Value.Wake();
+            if (_connections.First == place)
+            {
+                Departures++;
+                place.Next?.Value.Wake();
+            }
+
             _connections.Remove(place);
         }
     }

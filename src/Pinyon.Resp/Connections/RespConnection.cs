@@ -130,6 +130,9 @@ internal sealed class RespConnection : IDisposable
     /// <summary>Whether the client has nothing to read, and the budget has no room for more of its command.</summary>
     public bool IsWaitingForMemory { get; private set; }
 
+    /// <summary>The <see cref="InputQueue.Departures"/> of the queue in which the connection waits, or 0.</summary>
+    public long QueueDepartures => _inputQueue?.Departures ?? 0;
+
     /// <summary>Whether the last reply has been sent, and the connection only waits for the client to close.</summary>
     public bool IsLingering { get; private set; }
 

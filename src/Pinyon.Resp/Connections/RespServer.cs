@@ -16,6 +16,15 @@ internal sealed class RespServer : IAsyncDisposable
     /// </summary>
     public const string RedisVersion = "7.4.0";
 
+    /// <summary>
+    /// The size of the commands that pipelines forward at one time, however much memory there is. More would only
+    /// lengthen the queues to other members, where they delay pings and replication.
+    /// </summary>
+    public const int MaxForwardedBytes = 3 << 20;
+
+    /// <summary>The highest size of <see cref="TransitMemory"/>, for the same reason.</summary>
+    private const int MaxTransitBytes = 6 << 20;
+
     /// <summary>The number of evicted connections that may still be closing while their successors are open.</summary>
     private const int MaxEvictionsInProgress = 8;
 
@@ -63,7 +72,7 @@ internal sealed class RespServer : IAsyncDisposable
         };
         KeyMemory = new MemoryBudget(options.BufferBytes / 4, time, memory);
         ValueMemory = new MemoryBudget(options.BufferBytes / 2, time, memory);
-        TransitMemory = new MemoryBudget(options.BufferBytes / 4, time, memory, share: 1.0 / 8);
+        TransitMemory = new(Math.Min(options.BufferBytes / 4, MaxTransitBytes), time, memory, share: 1.0 / 8);
         SubscriptionMemory = new MemoryBudget(options.BufferBytes / 2, time, memory, share: 1.0 / 32);
         ConnectionPermits = new MemoryBudget(options.MaxConnections);
         _nextSessionId = options.FirstSessionId;
@@ -97,6 +106,9 @@ internal sealed class RespServer : IAsyncDisposable
     /// hold it.
     /// </summary>
     public MemoryBudget TransitMemory { get; }
+
+    /// <summary>Counts the commands of pipelines against <see cref="MaxForwardedBytes"/>.</summary>
+    public MemoryBudget ForwardedBytes { get; } = new(MaxForwardedBytes);
 
     /// <summary>The memory for the subscriptions of all clients.</summary>
     public MemoryBudget SubscriptionMemory { get; }

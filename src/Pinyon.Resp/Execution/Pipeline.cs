@@ -349,6 +349,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         long commandBytes = _commandBytes + bytes;
         return keyCount <= MaxKeys
             && commandBytes <= MaxCommandBytes
+            && _memory.TryForward(commandBytes)
             && (_memory.IsFullSized || _memory.TryCover(keyCount, commandBytes, ReadCount + reads));
     }
 
@@ -378,7 +379,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private long GetTurnBytes()
     {
         long bytes = HasOneCommand ? _memory.GetLoneCommandBytes(_commandBytes, ReadCount) : 0;
-        return _memory.TryGrowTo(bytes) ? 0 : bytes;
+        return bytes == 0 || (_memory.TryForward(_commandBytes) && _memory.TryGrowTo(bytes)) ? 0 : bytes;
     }
 
     private ValueTask<TransitTurn> WaitForTurnAsync(long bytes)

@@ -37,6 +37,7 @@ internal struct PipelineMemory(RespSession session)
     private const int StepBytes = 8 << 10;
 
     private long _reservedBytes;
+    private long _forwardedBytes;
 
     /// <summary>Whether the reservation covers the largest pipeline.</summary>
     public readonly bool IsFullSized => _reservedBytes >= FullBytes;
@@ -77,8 +78,20 @@ internal struct PipelineMemory(RespSession session)
         return true;
     }
 
+    /// <summary>Returns whether commands of a total size may be forwarded without a turn.</summary>
+    public bool TryForward(long commandBytes)
+    {
+        if (commandBytes is <= FreeBytes or > Pipeline.MaxCommandBytes || commandBytes <= _forwardedBytes) return true;
+        long addedBytes = Math.Max(commandBytes - _forwardedBytes, StepBytes);
+        if (!session.Server.ForwardedBytes.TryReserve(addedBytes)) return false;
+        _forwardedBytes += addedBytes;
+        return true;
+    }
+
     public void Release()
     {
+        if (_forwardedBytes > 0) session.Server.ForwardedBytes.Release(_forwardedBytes);
+        _forwardedBytes = 0;
         if (_reservedBytes > 0) session.Server.Buffers.Release(_reservedBytes);
         _reservedBytes = 0;
     }

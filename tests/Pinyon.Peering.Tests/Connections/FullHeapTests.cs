@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Transfers;
 
 namespace Pinyon.Peering.Tests.Connections;

@@ -35,6 +35,22 @@ public sealed class PipelineMemoryTests
     }, options: Small);
 
     [Fact]
+    public void Plenty_of_memory_does_not_lengthen_the_queue_to_an_owner() => RespCluster.Run(2, async cluster =>
+    {
+        string[] keys = GetKeys(cluster, owner: 1);
+        await cluster.Connect().CallAsync("SET", keys[0], "connects the nodes");
+        cluster.Virtual.Delay(cluster.Virtual.Nodes[1], 2 * Moment);
+        long callsBefore = CountPeerCalls(cluster);
+
+        TestClient[] clients = [.. keys.Concat(keys).Select(key => SendSets(cluster.Connect(), key, count: 1))];
+        await cluster.Virtual.AdvanceAsync(Moment);
+
+        ((CountPeerCalls(cluster) - callsBefore) * ValueLength).ShouldBeInRange(Megabyte, 9 * Megabyte / 2);
+        foreach (TestClient client in clients) (await client.ReadAsync()).ShouldBe("OK");
+        cluster.Servers[0].ForwardedBytes.UsedBytes.ShouldBe(0);
+    });
+
+    [Fact]
     public void Connections_that_wait_for_a_frozen_owner_do_not_stall_others() => RespCluster.Run(3, async cluster =>
     {
         string healthy = cluster.KeyOwnedBy(2);
@@ -124,6 +140,27 @@ public sealed class PipelineMemoryTests
         server.Buffers.Spare.Release(1);
 
         for (int i = 0; i < clients.Length; i++) (await clients[i].ReadAsync()).ShouldBe($":{(i + 1) * Megabyte}");
+    }, options: Small);
+
+    [Fact]
+    public void A_command_does_not_time_out_while_its_queue_moves() => RespCluster.Run(1, async cluster =>
+    {
+        // Only the spare is left, which serves one command at a time. Each slow client holds it for four seconds.
+        cluster.Servers[0].Buffers.Reserve(Small.BufferBytes);
+        byte[] command = TestClient.Encode("SET", "key", new byte[Megabyte]);
+        TestClient[] clients = [.. Enumerable.Range(0, 12).Select(_ => cluster.Connect())];
+        foreach (TestClient client in clients)
+        {
+            client.SendRaw(command.AsSpan(..^2));
+            await cluster.Virtual.AdvanceAsync(Moment);
+        }
+
+        foreach (TestClient client in clients)
+        {
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(4));
+            client.SendRaw("\r\n");
+            (await client.ReadAsync()).ShouldBe("OK");
+        }
     }, options: Small);
 
     [Fact]

@@ -104,7 +104,8 @@ public sealed class MemoryDefaultsTests
             while (part.TryReserve(Bytes)) total += Bytes;
         }
 
-        total.ShouldBeInRange(20 * Megabyte, options.Node.MemoryPlan.RequestBytes);
+        long requestBytes = options.Node.MemoryPlan.RequestBytes;
+        total.ShouldBeInRange(requestBytes * 3 / 4, requestBytes);
         parts.ShouldAllBe(part => part.UsedBytes > 0);
     }
 
