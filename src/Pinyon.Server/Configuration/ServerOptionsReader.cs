@@ -172,10 +172,21 @@ internal sealed class ServerOptionsReader
         }
     }
 
-    /// <summary>Derives the node's default limits from the memory that <c>--memory</c> leaves.</summary>
+    /// <summary>Derives the node's default limits from the memory that <c>--memory</c> and the groups leave.</summary>
     private void ApplyMemoryPlan()
     {
-        var plan = MemoryPlan.ForServer(_input.MemoryLimitBytes, _node.MemoryBytes);
+        long limit = _input.MemoryLimitBytes;
+        int groups = _node.Groups.Count;
+        long defaultBytes = MemoryPlan.GetServerEntryBytes(limit, _input.AvailableMemory, groups);
+        if (!_settings.IsGiven("--memory")) _node.MemoryBytes = Math.Min(_node.MemoryBytes, defaultBytes);
+        var plan = MemoryPlan.ForServer(limit, _node.MemoryBytes, groups);
+        if (groups > plan.MaxGroups)
+        {
+            _errors.Add($"There are {groups} groups, but the memory limit of {Quantity.FormatSize(limit)} has "
+                + $"room for {plan.MaxGroups}, because each takes {Quantity.FormatSize(MemoryPlan.BytesPerGroup)}. "
+                + "Use fewer groups, lower --memory, or give the process more memory.");
+        }
+
         _node.MemoryPlan = plan with { HasClientTls = _settings.IsGiven("--http-cert") };
         if (!_settings.IsGiven("--max-in-flight")) _node.MaxInFlightBytes = plan.MessageBytes;
         foreach (ConfiguredGroup group in _groups) group.LimitDefaultValueSize(plan);

@@ -129,6 +129,16 @@ public sealed class MemoryDefaultsTests
         machine.OptionsOf("--memory", "350MB").MaxBodyBytes.ShouldBeLessThan(machine.OptionsOf().MaxBodyBytes / 2);
     }
 
+    [Fact]
+    public void Groups_that_do_not_fit_the_container_are_an_error_at_the_start()
+    {
+        using var machine = new TestMachine { MemoryLimit = 384 * Megabyte };
+        string groups = string.Join(',', Enumerable.Range(1, 999).Select(i => $"g{i}"));
+
+        machine.OptionsOf("--groups", groups).Node.MemoryBytes.ShouldBeLessThan(machine.OptionsOf().Node.MemoryBytes);
+        machine.ErrorsOf("--groups", groups, "--memory", "120MB").ShouldHaveSingleItem().ShouldContain("1000 groups");
+    }
+
     [Theory]
     [InlineData("--memory", "100MB")]
     [InlineData("--max-body", "64MB")]

@@ -504,7 +504,7 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
                 $"A procedure can read at most {MaxResultLength} bytes of a value. Read the value in ranges.");
         }
 
-        if (length > _readBuffer.Length) _readBuffer = GC.AllocateUninitializedArray<byte>(length);
+        if (length > _readBuffer.Length) _readBuffer = ByteArrays.Allocate(length);
         return _readBuffer.AsSpan(0, length);
     }
 

@@ -59,7 +59,7 @@ internal static class SnapshotProcedures
         snapshot.LockTime = view.GetLockTime(key);
         while (readsValue ? view.TryTouch(key, out EntryMetadata entry) : view.TryPeek(key, out entry))
         {
-            byte[] value = readsValue ? GC.AllocateUninitializedArray<byte>((int)entry.Length) : [];
+            byte[] value = readsValue ? ByteArrays.Allocate((int)entry.Length) : [];
             if (!view.TryCopy(key, entry.Version, offset: 0, value)) continue;
             snapshot.Entry = entry;
             snapshot.Value = value;

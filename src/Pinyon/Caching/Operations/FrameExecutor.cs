@@ -111,7 +111,7 @@ internal sealed class FrameExecutor(
         }
 
         if (!caller.IsLocal) group.Counters.RecordPeerItems(request.Operation, executed);
-        byte[] reply = GC.AllocateUninitializedArray<byte>((_count * FrameResult.Size) + _values.WrittenCount);
+        byte[] reply = ByteArrays.Allocate((_count * FrameResult.Size) + _values.WrittenCount);
         MemoryMarshal.AsBytes(results).CopyTo(reply);
         _values.WrittenSpan.CopyTo(reply.AsSpan(_count * FrameResult.Size));
         if (_values.Capacity <= 4 * MaxValueBytes) _spareValues = _values;

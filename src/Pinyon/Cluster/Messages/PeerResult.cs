@@ -134,7 +134,7 @@ internal readonly record struct PeerResult(
     public async ValueTask<PeerResult> ReadToEndAsync(CancellationToken cancellationToken)
     {
         await using ValueStream stream = Stream!;
-        byte[] value = GC.AllocateUninitializedArray<byte>((int)stream.Length);
+        byte[] value = ByteArrays.Allocate((int)stream.Length);
         await stream.FillAsync(value, cancellationToken);
         return this with { Value = value, Stream = null };
     }
