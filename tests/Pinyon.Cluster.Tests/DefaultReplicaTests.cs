@@ -1,6 +1,5 @@
 using Pinyon.Cluster.Tests.RedisFuzzer;
 using Pinyon.Resp.Tests.Harness;
-using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -15,7 +14,7 @@ public sealed class DefaultReplicaTests
     public async Task Counters_hashes_and_locks_survive_a_kill()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
-        Dictionary<ServerNode, int> ports = cluster.Nodes.ToDictionary(node => node, _ => Ports.Next());
+        var ports = cluster.Nodes.ToDictionary(node => node, _ => Ports.Next());
         await Task.WhenAll(cluster.Nodes.Select(async node =>
         {
             await node.StartAsync(

@@ -58,7 +58,8 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
         _membership = new MutableMembership(members);
         _lastContent = SmallFile.Read(path);
         _unchangedSince = time.GetTimestamp();
-        _ageAtStart = TimeSpan.FromTicks(Math.Max((time.GetUtcNow() - File.GetLastWriteTimeUtc(path)).Ticks, 0));
+        TimeSpan age = time.GetUtcNow().UtcDateTime - File.GetLastWriteTimeUtc(path);
+        _ageAtStart = TimeSpan.FromTicks(Math.Max(age.Ticks, 0));
         Poll();
         _timer = time.CreateTimer(static file => ((FileMembership)file!).Poll(), this, Interval, Interval);
     }

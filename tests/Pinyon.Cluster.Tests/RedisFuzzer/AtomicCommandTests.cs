@@ -1,6 +1,3 @@
-using Pinyon.Resp.Tests.Harness;
-using Pinyon.TestKit;
-
 namespace Pinyon.Cluster.Tests.RedisFuzzer;
 
 /// <summary>Runs commands on the same keys through three real servers at once.</summary>

@@ -9,6 +9,8 @@ public sealed class CutOffTests
 {
     private static readonly CacheKey Key = ChangingCluster.KeyOf(("ab", 'a'), ("abc", 'a'), ("abcde", 'a'));
 
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -54,7 +56,7 @@ public sealed class CutOffTests
     {
         cluster.SetLinks("a", "bc", InProcessLinkState.Silent);
 
-        await Assert.ThrowsAsync<CacheException>(() => cluster.On('a').RemoveByTagAsync("tag").AsTask());
+        await Assert.ThrowsAsync<CacheException>(() => cluster.On('a').RemoveByTagAsync("tag", Cancellation).AsTask());
     });
 
     [Fact]
@@ -190,8 +192,8 @@ public sealed class CutOffTests
         (await cluster.GetAsync('X', Key)).ShouldBe("new");
         await cluster.SetAsync('X', Key, "newer");
         (await cluster.GetAsync('c', Key)).ShouldBe("newer");
-        (await Assert.ThrowsAsync<CacheException>(() => cluster.On('X').IncrementAsync(Key).AsTask()))
-            .Failure.ShouldBe(CacheFailure.UpdateRefused);
+        Task increment = cluster.On('X').IncrementAsync(Key, cancellationToken: Cancellation).AsTask();
+        (await Assert.ThrowsAsync<CacheException>(() => increment)).Failure.ShouldBe(CacheFailure.UpdateRefused);
     });
 
     [Fact]

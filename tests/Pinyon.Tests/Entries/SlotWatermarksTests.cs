@@ -4,6 +4,7 @@ using Pinyon.Values;
 
 namespace Pinyon.Tests.Entries;
 
+[Collection(typeof(RunsAlone))]
 public sealed class SlotWatermarksTests
 {
     [Theory]
@@ -43,10 +44,10 @@ public sealed class SlotWatermarksTests
     {
         var watermarks = new InvalidationWatermarks(bytes: 1 << 20);
         SlotSet slots = SlotSet.All.Where(static slot => slot % 3 == 0);
-        long allocatedBytes = GC.GetAllocatedBytesForCurrentThread();
+        long allocatedBytes = Allocations.OnThisThread();
 
         watermarks.RaiseSlots(slots, version: 7);
 
-        (GC.GetAllocatedBytesForCurrentThread() - allocatedBytes).ShouldBeLessThan(32 << 10);
+        (Allocations.OnThisThread() - allocatedBytes).ShouldBeLessThan(32 << 10);
     }
 }

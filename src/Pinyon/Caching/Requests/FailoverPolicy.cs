@@ -134,7 +134,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     {
         bool isBrief = links.Any(link => link.Downtime < StartGate.BriefOutageDuration);
         NodePhase phase = isBrief ? NodePhase.Reconnecting : NodePhase.Disconnected;
-        return AdmissionPolicy.Decide(phase, kind) is Admission.Wait && await StartGate.WaitWithinLimitAsync(WaitAsync);
+        return PhasePolicy.Decide(phase, kind) is Admission.Wait && await StartGate.WaitWithinLimitAsync(WaitAsync);
 
         async ValueTask<bool> WaitAsync()
         {

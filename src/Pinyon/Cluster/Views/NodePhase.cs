@@ -1,6 +1,6 @@
 namespace Pinyon.Views;
 
-/// <summary>A node's relation to its cluster. <see cref="AdmissionPolicy"/> says what calls do in each phase.</summary>
+/// <summary>A node's relation to its cluster. <see cref="PhasePolicy"/> says what calls do in each phase.</summary>
 internal enum NodePhase
 {
     /// <summary>The node's first attempt to join or connect has not ended.</summary>

@@ -10,7 +10,7 @@ namespace Pinyon.Views;
 /// </summary>
 /// <remarks>
 /// The first requests of an embedded node start that node and wait for the start, so an application can use the cache
-/// without starting its host. <see cref="AdmissionPolicy"/> decides about the requests that remain afterwards.
+/// without starting its host. <see cref="PhasePolicy"/> decides about the requests that remain afterwards.
 /// </remarks>
 /// <param name="start">
 /// Starts the node, or returns the task of the start that has already begun. If null, no request waits for a start.
@@ -111,7 +111,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     }
 
     /// <summary>Returns what a call does now.</summary>
-    public Admission Decide(CallKind call) => AdmissionPolicy.Decide(Phase, call);
+    public Admission Decide(CallKind call) => PhasePolicy.Decide(Phase, call);
 
     /// <summary>Starts the node if necessary, and waits for the start. Throws the start's error.</summary>
     public Task StartAsync(CancellationToken cancellationToken) =>

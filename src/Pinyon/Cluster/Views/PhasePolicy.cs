@@ -4,7 +4,7 @@ using static Pinyon.Views.NodePhase;
 namespace Pinyon.Views;
 
 /// <summary>Decides what a call does in each phase of its node. <see cref="StartGate"/> carries that out.</summary>
-internal static class AdmissionPolicy
+internal static class PhasePolicy
 {
     public static Admission Decide(NodePhase phase, CallKind call) => (phase, call) switch
     {

@@ -3,7 +3,7 @@ using Pinyon.Views;
 namespace Pinyon.Tests.Cluster;
 
 /// <summary>States what each kind of call does in each phase of a node.</summary>
-public sealed class AdmissionPolicyTests
+public sealed class PhasePolicyTests
 {
     private const string Table = """
         -             Load         Read         OptionalRead  Listing  Write  ReplayableWrite  Optional
@@ -21,7 +21,7 @@ public sealed class AdmissionPolicyTests
     {
         CallKind[] calls = Enum.GetValues<CallKind>();
         IEnumerable<string> rows = Enum.GetValues<NodePhase>()
-            .Select(phase => $"{phase} {string.Join(' ', calls.Select(call => AdmissionPolicy.Decide(phase, call)))}")
+            .Select(phase => $"{phase} {string.Join(' ', calls.Select(call => PhasePolicy.Decide(phase, call)))}")
             .Prepend($"- {string.Join(' ', calls)}");
 
         rows.ShouldBe(Table.ReplaceLineEndings("\n").Split('\n')
