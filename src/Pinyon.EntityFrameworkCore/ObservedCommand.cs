@@ -92,7 +92,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
         bool wasClosed = connection.Open();
-        using CommitProbe? probe = StartProbe(parameterObject);
+        using CommitProbe? probe = CanProbe(parameterObject) ? AddTarget(CommitProbe.TryStart(connection)) : null;
         try
         {
             BeginRead(parameterObject, use)?.Abandon(); // A raw command can return data in output parameters.
@@ -113,7 +113,9 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
         bool wasClosed = await parameterObject.Connection.OpenAsync(cancellationToken);
-        using CommitProbe? probe = StartProbe(parameterObject);
+        using CommitProbe? probe = CanProbe(parameterObject)
+            ? AddTarget(await CommitProbe.TryStartAsync(parameterObject.Connection, isAsync: true))
+            : null;
         try
         {
             BeginRead(parameterObject, use)?.Abandon();
@@ -156,13 +158,14 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             : null;
 
     // Raw SQL gets no further statement, because some statements, such as VACUUM, must be sent alone.
-    private CommitProbe? StartProbe(in RelationalCommandParameterObject execution)
-    {
-        if (execution.CommandSource is not (CommandSource.ExecuteUpdate or CommandSource.ExecuteDelete)) return null;
-        if (FootprintRecorder.Find(CommandText) is not { Target: { } target } footprint) return null;
+    private bool CanProbe(in RelationalCommandParameterObject execution) =>
+        execution.CommandSource is CommandSource.ExecuteUpdate or CommandSource.ExecuteDelete
+        && FootprintRecorder.Find(CommandText).Target is not null;
 
-        var probe = CommitProbe.TryStart(execution.Connection);
-        probe?.AddTarget(target.Table.Name, footprint.Cascades);
+    private CommitProbe? AddTarget(CommitProbe? probe)
+    {
+        CommandFootprint footprint = FootprintRecorder.Find(CommandText);
+        probe?.AddTarget(footprint.Target!.Table.Name, footprint.Cascades);
         return probe;
     }
 

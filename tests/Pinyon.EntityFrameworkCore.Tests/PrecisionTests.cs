@@ -88,6 +88,10 @@ public sealed class PrecisionTests(Databases databases) : IClassFixture<Database
         await using ShopContext db = shop.Open();
         db.Attach(new Offer { Id = 6 }).Entity.Cents = 999;
         db.Attach(new Brand { Id = 1 }).Entity.Rank = 2;
+
+        // An instance reads the counters once before its first save.
+        Counters.DatabaseMonitor monitor = shop.GetMonitor();
+        await Wait.UntilAsync(() => monitor.Positions is not null);
         List<string?> commands = [];
         using var listener = new ActivityListener
         {

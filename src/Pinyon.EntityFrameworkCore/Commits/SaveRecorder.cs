@@ -48,7 +48,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         List<IReadOnlyModificationCommand> commands = [];
         bool hasFailed = false;
         bool wasClosed = await connection.OpenAsync(cancellationToken);
-        using var probe = CommitProbe.TryStart(connection);
+        using CommitProbe? probe = await CommitProbe.TryStartAsync(connection, isAsync: true);
         try
         {
             return await inner.ExecuteAsync(Record(commandBatches, commands, probe), connection, cancellationToken);

@@ -39,7 +39,13 @@ internal sealed class CommitProbe : IDisposable
     }
 
     /// <summary>Starts probing the writes on an open connection, unless its server is not known to count.</summary>
-    public static CommitProbe? TryStart(IRelationalConnection connection)
+    /// <remarks>
+    /// An instance's first write waits for its first reading. It could not be reported otherwise, so each deployment
+    /// would cost the entries of the tables that new instances write first.
+    /// </remarks>
+    /// <param name="connection">The connection.</param>
+    /// <param name="isAsync">False to block, and to return a completed task.</param>
+    public static async ValueTask<CommitProbe?> TryStartAsync(IRelationalConnection connection, bool isAsync)
     {
         if (!NpgsqlDriver.Owns(connection.DbConnection)) return null;
 
@@ -48,9 +54,22 @@ internal sealed class CommitProbe : IDisposable
         if (logger is not CommandObserver { Probe: null } observer) return null;
 
         DatabaseMonitor? monitor = connection.Context.GetService<TableAccountant>().Use(connection.DbConnection);
+        if (monitor is { IsStarting: true })
+        {
+            if (isAsync) await monitor.WaitForStartAsync();
+            else BlockingCall.Run(_ => monitor.WaitForStartAsync(), BlockingCall.NoTimeout);
+        }
+
         return monitor?.Positions is { } positions
             ? new CommitProbe(observer, monitor, new CountedRows(monitor, positions), connection.DbConnection)
             : null;
+    }
+
+    /// <summary>Works like <see cref="TryStartAsync"/>, but blocks.</summary>
+    public static CommitProbe? TryStart(IRelationalConnection connection)
+    {
+        ValueTask<CommitProbe?> started = TryStartAsync(connection, isAsync: false);
+        return started.IsCompleted ? started.Result : null;
     }
 
     /// <inheritdoc cref="CountedRows.AddTarget"/>
@@ -79,7 +98,7 @@ internal sealed class CommitProbe : IDisposable
         bool isTerminated = lastLine is [.., ';'] && !lastLine.Contains("--", StringComparison.Ordinal);
         command.CommandText = $"{text}\n{(isTerminated ? "" : ";")}DO $pinyon$BEGIN RAISE INFO USING MESSAGE = "
             + $"concat_ws(' ', '{Prefix}', pg_stat_force_next_flush(), {CounterReader.ServerRun}, "
-            + $"pg_current_xact_id_if_assigned(){counters}); EXCEPTION WHEN OTHERS THEN END$pinyon$";
+            + $"txid_current_if_assigned(){counters}); EXCEPTION WHEN OTHERS THEN END$pinyon$";
     }
 
     /// <summary>

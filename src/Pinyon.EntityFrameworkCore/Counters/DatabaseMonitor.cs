@@ -44,6 +44,7 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
     private readonly Lock _lock = new();
     private readonly ChangeLedger _ledger = new();
     private readonly HashSet<string> _uncountedTables = new(StringComparer.Ordinal);
+    private readonly Deadline _firstReading = Deadline.After(TimeSpan.FromMilliseconds(ReadingInterval), host.Time);
     private HashSet<string> _followedSets = [];
     private long _followedUntil;
 
@@ -82,6 +83,10 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         }
     }
 
+    /// <summary>Whether the first reading is running, and began less than a second ago.</summary>
+    public bool IsStarting =>
+        Positions is null && Link.Status is LinkStatus.Reading && _firstReading.Remaining > TimeSpan.Zero;
+
     private long Now => host.Group.Api.L2.Time.Now;
 
     /// <summary>Records that the application uses a connection to the database.</summary>
@@ -91,6 +96,16 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
 
         // An interceptor may have given the connection a new password.
         if (Refresh()) reader.Template = (DbConnection)((ICloneable)connection).Clone();
+    }
+
+    /// <summary>Waits while the monitor <see cref="IsStarting"/>.</summary>
+    public async Task WaitForStartAsync()
+    {
+        CallerContext.LeaveInAsyncMethod();
+        for (Task progress = host.Progress; IsStarting; progress = host.Progress)
+        {
+            await progress.CompletesWithinAsync(_firstReading.Remaining, host.Time, CancellationToken.None);
+        }
     }
 
     /// <summary>Starts one reading, and returns true, unless this method has recently done so.</summary>
