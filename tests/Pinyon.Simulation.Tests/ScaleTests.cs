@@ -31,7 +31,8 @@ public sealed class ScaleTests(ITestOutputHelper output)
 
         await cluster.PassAsync(10_000);
 
-        (cluster.Messages - before).ShouldBeInRange(1, 3 * size);
+        // Each node pings one member every five seconds, to notice a cut, and gets a reply.
+        (cluster.Messages - before).ShouldBeInRange(1, 4 * size);
     });
 
     [Fact]

@@ -98,11 +98,13 @@ public sealed class SlowMemberTests
 
         cluster.Delay(cluster.Nodes[1], Distance);
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
-        cluster.Freeze(cluster.Nodes[1]);
-        await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
-
         cluster.Nodes[0].Node.Statistics.ShouldBe(before with { LinksSlow = 1 });
-        GetProblems(cluster.Nodes[0]).ShouldHaveSingleItem().Message.ShouldContain("to node2 take");
+        GetProblems(cluster.Nodes[0]).ShouldHaveSingleItem().Message.ShouldContain("and node2 take");
+
+        cluster.Freeze(cluster.Nodes[1]);
+        await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
+        NodeStatistics after = cluster.Nodes[0].Node.Statistics;
+        (after with { LinksSlow = 0 }).ShouldBe(before);
     });
 
     [Fact]

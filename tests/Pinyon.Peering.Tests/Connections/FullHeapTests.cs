@@ -36,6 +36,7 @@ public sealed class FullHeapTests
 
         // The driver passes on what its read has thrown. A TLS stream wraps the cause.
         pair.Client.Close(new IOException("The read failed.", new InsufficientMemoryException()));
+        await pair.PassAsync(10);
         return reply;
     }
 }

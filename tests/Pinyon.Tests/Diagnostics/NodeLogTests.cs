@@ -144,7 +144,7 @@ public sealed class NodeLogTests
         node.HasRingMismatch.ShouldBeTrue();
         log.Events.Count(each => each == "10 RingMismatch").ShouldBe(2);   // both nodes log here
         for (int second = 0; second < 12; second++) PassASecond(cluster);
-        node.HasRingMismatch.ShouldBe(name is "b", "an idle node pings only if it has more than one other member");
+        node.HasRingMismatch.ShouldBeFalse();
 
         async Task SendAsync()
         {
