@@ -23,7 +23,7 @@ internal sealed class ContextInstaller<TContext>(IEnumerable<ObservedContext> ob
         var transactions = serviceProvider.GetRequiredService<TransactionTracker>();
         var entities = serviceProvider.GetRequiredService<EntityInspector>();
         var accountant = serviceProvider.GetRequiredService<TableAccountant>();
-        optionsBuilder.AddInterceptors(transactions);
+        optionsBuilder.AddInterceptors(transactions, ConflictObserver.Instance);
         ((IDbContextOptionsBuilderInfrastructure)optionsBuilder)
             .AddOrUpdateExtension(new DependencyOptionsExtension(transactions, entities, accountant));
     }

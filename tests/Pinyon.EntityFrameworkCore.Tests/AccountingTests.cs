@@ -226,6 +226,41 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Fact]
+    public async Task A_save_reports_no_row_for_a_statement_whose_conflict_is_suppressed()
+    {
+        await using Shop shop = await StartAsync(configure: pinyon =>
+            pinyon.Services.ConfigureDbContext<ShopContext>(options => options.AddInterceptors(new ConflictHider())));
+        await shop.ReadPriceAsync(1);
+        await using ShopContext db = shop.Open();
+        await db.Database.BeginTransactionAsync();
+        await db.Database.GetDbConnection().ExecuteAsync(SetPrice);
+        db.Remove(new Product { Id = 99 });
+        db.SaveChanges();
+        await db.Database.CommitTransactionAsync();
+
+        await AgeAsync(shop);
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(7);
+    }
+
+    [Fact]
+    public async Task An_instance_that_only_writes_notices_that_its_statement_is_no_longer_allowed()
+    {
+        await using Shop shop = await StartAsync();
+        DatabaseMonitor monitor = shop.GetMonitor();
+        await ExecuteAsync(_connection, "DROP EXTENSION plpgsql CASCADE");
+
+        await Wait.UntilAsync(async () =>
+        {
+            await using ShopContext db = shop.Open();
+            db.Add(new Review { ProductId = 1 });
+            return await Record.ExceptionAsync(() => db.SaveChangesAsync()) is null;
+        });
+
+        monitor.Positions.ShouldBeNull();
+    }
+
+    [Fact]
     public async Task A_save_keeps_its_errors_and_does_not_fail_with_the_probe()
     {
         await using Shop shop = await StartAsync(setup: """
@@ -498,6 +533,12 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
         await EndSessionsAsync(_connection);
         await shop.ReadCountersAsync();
         return shop;
+    }
+
+    private sealed class ConflictHider : SaveChangesInterceptor
+    {
+        public override InterceptionResult ThrowingConcurrencyException(
+            ConcurrencyExceptionEventData eventData, InterceptionResult result) => InterceptionResult.Suppress();
     }
 
     /// <summary>Continues the text of an update, as a filter for tenants does.</summary>

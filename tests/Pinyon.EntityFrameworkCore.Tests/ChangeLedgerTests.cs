@@ -79,6 +79,22 @@ public sealed class ChangeLedgerTests
     }
 
     [Fact]
+    public void A_last_reading_that_is_never_settled_keeps_no_reports_and_hides_no_row()
+    {
+        var ledger = new ChangeLedger();
+        ledger.AddReading(Read(rows: 0, now: 1), now: 1);
+        ledger.AddReading(Read(rows: 1, now: 2), now: 2);
+        ledger.Judge(3);
+
+        ledger.AddReport(new(1, Transaction: 5, [new ReportedRows(1, TableCatalog.HashName("t"), 1)]), now: 20_000);
+        ledger.Accounts.ShouldAllBe(account => account.IsSettled);
+
+        ledger.AddReading(Read(rows: 2, now: 21_000), now: 21_000);
+        ledger.Judge(22_000);
+        ledger.Accounts.ShouldAllBe(account => account.AccountedFrom == 2);
+    }
+
+    [Fact]
     public void A_counter_that_falls_confirms_no_earlier_position()
     {
         var ledger = new ChangeLedger();

@@ -54,6 +54,24 @@ public sealed class StalenessBoundTests(Databases databases) : IClassFixture<Dat
         _clock.Advance(TimeSpan.FromSeconds(1));
 
         (await shop.HasPriceAsync(1), token.HasChanged).ShouldBe((false, true));
+        IChangeToken next = await shop.Get<PinyonHybridCache>().GetChangeTokenAsync("price:1");
+        next.HasChanged.ShouldBeFalse();
+        await shop.ReadPriceAsync(1);
+        next.HasChanged.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task An_extended_expiration_does_not_make_an_entry_younger()
+    {
+        await using Shop shop = await StartAsync();
+        await shop.ReadPriceAsync(1);
+        await ChangePriceAsync(shop, 7);
+        _clock.Advance(TimeSpan.FromSeconds(15));
+
+        CacheGroup group = shop.Get<PinyonNode>().GetGroup("hybrid");
+        await group.ChangeExpirationAsync("price:1", new ExpirationChange { TimeToLive = TimeSpan.FromDays(1) });
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(7);
     }
 
     [Fact]

@@ -198,7 +198,7 @@ internal sealed class ChangeLedger
     private void Fold(long now, long before)
     {
         _foldedAt = now;
-        foreach (TableAccount account in _accounts.Values) account.Fold(before);
+        foreach (TableAccount account in _accounts.Values) account.Fold(before, now);
         while (_recent.TryPeek(out var oldest) && now - oldest.ReceivedAt > ReportRetention)
         {
             _recent.Dequeue();

@@ -57,7 +57,7 @@ internal sealed class TableAccount
 
     public AccountedRange Range => new(AccountedFrom, _proven);
 
-    /// <summary>Whether the latest reading has confirmed the set.</summary>
+    /// <summary>Whether no reading awaits a judgment.</summary>
     public bool IsSettled => _samples.Count == 0;
 
     /// <summary>The start of the oldest reading with rows that no report has explained yet, or null.</summary>
@@ -121,8 +121,11 @@ internal sealed class TableAccount
     /// <summary>
     /// Adds up the reports that arrived before a time, and before every reading that is not judged yet.
     /// </summary>
-    public void Fold(long before)
+    public void Fold(long before, long now)
     {
+        // An instance that has stopped reading never settles its last readings. The next one finds the same excess.
+        _samples.RemoveAll(sample => now - sample.Reading.StartedAt > ChangeLedger.ReportRetention);
+        if (_samples.Count == 0) UnexplainedSince = null;
         if (_samples.Count > 0) before = Math.Min(before, _samples[0].Reading.StartedAt);
         int count = 0;
         for (; count < _commits.Count && _commits[count].ReceivedAt < before; count++)

@@ -109,7 +109,10 @@ internal sealed class CommandObserver(
     {
         bool isWrite =
             source is CommandSource.SaveChanges or CommandSource.ExecuteUpdate or CommandSource.ExecuteDelete;
-        if (isWrite && !result.HasResult) Probe?.AppendTo(command);
+        if (!isWrite) return result;
+
+        if (result.HasResult) Probe?.Doubt();
+        else Probe?.AppendTo(command);
         return result;
     }
 }

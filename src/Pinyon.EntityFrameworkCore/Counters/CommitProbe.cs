@@ -27,6 +27,7 @@ internal sealed class CommitProbe : IDisposable
     private readonly IDisposable _notices;
     private readonly CountedRows _rows;
     private bool _isInDoubt;
+    private bool _awaitsNotice;
 
     private CommitProbe(CommandObserver observer, DatabaseMonitor monitor, CountedRows rows, DbConnection connection)
     {
@@ -54,6 +55,7 @@ internal sealed class CommitProbe : IDisposable
         if (logger is not CommandObserver { Probe: null } observer) return null;
 
         DatabaseMonitor? monitor = connection.Context.GetService<TableAccountant>().Use(connection.DbConnection);
+        monitor?.OnWrite();
         if (monitor is { IsStarting: true })
         {
             if (isAsync) await monitor.WaitForStartAsync();
@@ -78,6 +80,9 @@ internal sealed class CommitProbe : IDisposable
     /// <inheritdoc cref="CountedRows.AddOwnRows"/>
     public void AddOwnRows(string table, long count) => _rows.AddOwnRows(table, count);
 
+    /// <summary>Records that a statement may not have changed the rows that were added for it.</summary>
+    public void Doubt() => _isInDoubt = true;
+
     /// <summary>Appends the statement to a command that is about to be sent.</summary>
     public void AppendTo(DbCommand command)
     {
@@ -89,6 +94,7 @@ internal sealed class CommitProbe : IDisposable
             return;
         }
 
+        _awaitsNotice = true;
         string counters = _rows.Tables is { Count: <= MaxNamedTables } tables
             ? string.Concat(tables.Select(table => $", {table}, {CountRows($"{table}::oid")}"))
             : $", (SELECT string_agg(oid || ' ' || n, ' ') FROM pg_class, LATERAL (SELECT {CountRows("oid")}) AS c (n) "
@@ -110,6 +116,9 @@ internal sealed class CommitProbe : IDisposable
     {
         _observer.Probe = null;
         _notices.Dispose();
+
+        // The server may have stopped allowing the statement, which only a reading finds out.
+        if (_awaitsNotice) _monitor.Refresh();
     }
 
     private static string CountRows(string table) =>
@@ -120,6 +129,7 @@ internal sealed class CommitProbe : IDisposable
     private void OnNotice(string text)
     {
         string[] words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        _awaitsNotice &= words is not [Prefix, ..];
         if (words is not [Prefix, var run, var id, .. var counters] || counters.Length % 2 != 0) return;
 
         bool isKnownServer = _rows.Positions.Identity.StartsWith($"{run} ", StringComparison.Ordinal);

@@ -22,11 +22,14 @@ internal sealed class DatabaseLink
 
     /// <summary>Returns whether an error shows that the server, or the one behind a pooler, does not answer.</summary>
     /// <remarks>
-    /// The two classes of codes stand for a failed connection, and for a server that starts or stops.
+    /// The two classes of codes stand for a failed connection, and for a server that starts or stops. PgBouncer uses
+    /// the first class for its own refusals too, which differ only in their text.
     /// </remarks>
-    public static bool IsSilence(Exception error) => error
-        is DbException { SqlState: null, IsTransient: true }
-        or DbException { SqlState: ['0', '8', ..] or ['5', '7', 'P', ..] };
+    public static bool IsSilence(Exception error) =>
+        error is DbException { SqlState: null, IsTransient: true }
+            or DbException { SqlState: ['0', '8', ..] or ['5', '7', 'P', ..] }
+        && !error.Message.Contains("no more connections allowed", StringComparison.Ordinal)
+        && !error.Message.Contains("authentication failed", StringComparison.Ordinal);
 
     public void OnReading() => Become(LinkStatus.Reading, problem: null);
 

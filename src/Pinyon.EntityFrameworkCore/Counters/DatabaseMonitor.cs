@@ -33,6 +33,9 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
     /// <summary>The shortest time between two readings that only bring the catalog up to date.</summary>
     private const long RefreshInterval = 10_000;
 
+    /// <summary>The age of the latest reading at which a write starts another, to learn of new triggers.</summary>
+    private const long CatalogLifetime = 60_000;
+
     /// <summary>The time after the last reading for a hit at which the connection is closed.</summary>
     private const long IdleTimeout = 60_000;
 
@@ -96,6 +99,15 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
 
         // An interceptor may have given the connection a new password.
         if (Refresh()) reader.Template = (DbConnection)((ICloneable)connection).Clone();
+    }
+
+    /// <summary>Records that the application is about to write to the database.</summary>
+    public void OnWrite()
+    {
+        lock (_lock)
+        {
+            if (Positions is not null && !IsLatestNewerThan(CatalogLifetime)) Refresh();
+        }
     }
 
     /// <summary>Waits while the monitor <see cref="IsStarting"/>.</summary>

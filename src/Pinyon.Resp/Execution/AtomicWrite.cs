@@ -37,7 +37,7 @@ internal sealed class AtomicWrite(Pipeline pipeline, DataCommand row, StoredComm
     {
         try
         {
-            await pipeline.RunUntilAsync(_index);
+            await pipeline.RunInTurnAsync(_index);
             ItemOutcome outcome = pipeline.Batch[_index];
             if (outcome.IsExecuted && _prepared is not null) return _prepared;
 

@@ -216,7 +216,10 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             try
             {
                 ValueTask running = default;
-                if (command.Index >= 0) running = HasOneCommand ? RunAloneAsync(command) : RunUntilAsync(command.Index);
+
+                // Scripts and transactions can wait for further memory, so they must not hold a turn.
+                bool mayTakeTurn = command.Row is DataCommand;
+                if (command.Index is >= 0 and var at) running = mayTakeTurn ? RunInTurnAsync(at) : RunUntilAsync(at);
                 if (!running.IsCompleted)
                 {
                     now = null;
@@ -257,6 +260,10 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <inheritdoc cref="OrderedBatch.GetOutcomeAsync"/>
     public ValueTask<ItemOutcome> GetOutcomeAsync(int index) =>
         LacksReservation ? GetUnreservedOutcomeAsync(index) : Batch.GetOutcomeAsync(index, session.Closed);
+
+    /// <summary>Works like <see cref="RunUntilAsync"/>, but a lone command may first wait for a turn.</summary>
+    public ValueTask RunInTurnAsync(int index) =>
+        GetTurnBytes() is > 0 and var bytes ? RunInTurnAsync(index, bytes) : RunUntilAsync(index);
 
     /// <summary>Reads a key whose value did not fit in a procedure's reply. A large value is streamed.</summary>
     public ValueTask<ItemOutcome> ReadOmittedAsync(CacheKey key) => LacksReservation
@@ -389,14 +396,6 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             ? local.GetOwner(local.GetSlot(row.GetKey(command.Stored.Arguments, 0)))
             : null;
         return TransitTurn.WaitAsync(session, owner, bytes);
-    }
-
-    // Runs the operation of the pipeline's only command, in a turn if it needs one.
-    private ValueTask RunAloneAsync(ForwardedCommand command)
-    {
-        // Scripts and transactions can wait for further memory, so they must not hold a turn.
-        long turnBytes = command.Row is DataCommand ? GetTurnBytes() : 0;
-        return turnBytes == 0 ? RunUntilAsync(command.Index) : RunInTurnAsync(command.Index, turnBytes);
     }
 
     private async ValueTask RunInTurnAsync(int index, long bytes)

@@ -182,9 +182,10 @@ internal sealed class ServerOptionsReader
         var plan = MemoryPlan.ForServer(limit, _node.MemoryBytes, groups);
         if (groups > plan.MaxGroups)
         {
-            _errors.Add($"There are {groups} groups, but the memory limit of {Quantity.FormatSize(limit)} has "
-                + $"room for {plan.MaxGroups}, because each takes {Quantity.FormatSize(MemoryPlan.BytesPerGroup)}. "
-                + "Use fewer groups, lower --memory, or give the process more memory.");
+            string remedy = _node.MemoryBytes > defaultBytes ? "lower --memory, " : "";
+            _errors.Add($"{groups} groups do not fit the memory limit of {Quantity.FormatSize(limit)}, because each "
+                + $"takes {Quantity.FormatSize(MemoryPlan.BytesPerGroup)} beside its entries. "
+                + $"Use fewer groups, {remedy}or give the process more memory.");
         }
 
         _node.MemoryPlan = plan with { HasClientTls = _settings.IsGiven("--http-cert") };

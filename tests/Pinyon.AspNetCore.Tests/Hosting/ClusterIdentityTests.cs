@@ -11,15 +11,30 @@ public sealed class ClusterIdentityTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Fact]
+    [Trait("Tier", "integration")]
+    public async Task A_node_that_only_another_cluster_answers_does_not_serve()
+    {
+        string reused = $"n3=127.0.0.1:{Ports.Next()}";
+        await using PinyonHost foreign = await StartAsync("billing", "n3", $"n1=127.0.0.1:{Ports.Next()}", reused);
+        await using PinyonHost own = await StartAsync("shop", "n1", $"n1=127.0.0.1:{Ports.Next()}", reused);
+
+        CacheException error = await Should.ThrowAsync<CacheException>(
+            () => own.Node.GetGroup("default").SetAsync("key", new CacheValue("own"u8.ToArray()), Token).AsTask());
+
+        error.Message.ShouldContain("belongs to cluster 'billing', not 'shop'");
+    }
+
     [Theory]
     [Trait("Tier", "integration")]
     [InlineData("billing", "belongs to cluster 'billing', not 'shop'")]
     [InlineData("shop", "belongs to another cluster with the same name")]
-    public async Task A_listed_address_that_belongs_to_another_cluster_is_bypassed(string otherCluster, string reason)
+    public async Task A_listed_address_that_another_cluster_takes_over_is_bypassed(string otherCluster, string reason)
     {
         string reused = $"n3=127.0.0.1:{Ports.Next()}";
-        await using PinyonHost foreign = await StartAsync(otherCluster, "n3", $"n1=127.0.0.1:{Ports.Next()}", reused);
         await using PinyonHost own = await StartAsync("shop", "n1", $"n1=127.0.0.1:{Ports.Next()}", reused);
+        await using PinyonHost foreign = await StartAsync(otherCluster, "n3", $"n1=127.0.0.1:{Ports.Next()}", reused);
+        await Wait.UntilAsync(() => own.Node.FindProblem(HealthProblem.ForeignNode) is not null);
         string key = Enumerable.Range(0, 100).Select(number => $"key{number}")
             .First(candidate => own.Node.GetOwner(candidate).Name == "n3");
         CacheGroup ownGroup = own.Node.GetGroup("default");

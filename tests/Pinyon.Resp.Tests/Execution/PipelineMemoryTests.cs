@@ -35,6 +35,30 @@ public sealed class PipelineMemoryTests
     }, options: Small);
 
     [Fact]
+    public void Medium_MSETs_wait_for_memory_and_all_complete() => RespCluster.Run(2, async cluster =>
+    {
+        string[] keys = GetKeys(cluster, owner: 1);
+        await cluster.Connect().CallAsync("SET", keys[0], "connects the nodes");
+        cluster.Virtual.Delay(cluster.Virtual.Nodes[1], 2 * Moment);
+        long callsBefore = CountPeerCalls(cluster);
+        byte[] half = new byte[ValueLength / 2];
+
+        TestClient[] clients = [.. keys.Select(_ => cluster.Connect())];
+        foreach ((TestClient client, string key) in clients.Zip(keys))
+        {
+            client.Send("MSET", key, half, cluster.KeyOwnedBy(0, $"other-{key}"), half);
+        }
+
+        await cluster.Virtual.AdvanceAsync(Moment);
+
+        RespServer server = cluster.Servers[0];
+        long reservedBytes = server.Buffers.UsedBytes + server.TransitMemory.UsedBytes;
+        ((CountPeerCalls(cluster) - callsBefore) * ValueLength).ShouldBeInRange(ValueLength, reservedBytes / 3);
+        foreach (TestClient client in clients) (await client.ReadAsync()).ShouldBe("OK");
+        (server.Buffers.UsedBytes + server.TransitMemory.UsedBytes).ShouldBe(0);
+    }, options: Small);
+
+    [Fact]
     public void Plenty_of_memory_does_not_lengthen_the_queue_to_an_owner() => RespCluster.Run(2, async cluster =>
     {
         string[] keys = GetKeys(cluster, owner: 1);

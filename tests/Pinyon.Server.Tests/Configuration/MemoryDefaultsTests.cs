@@ -139,6 +139,15 @@ public sealed class MemoryDefaultsTests
         machine.ErrorsOf("--groups", groups, "--memory", "120MB").ShouldHaveSingleItem().ShouldContain("1000 groups");
     }
 
+    [Fact]
+    public void A_few_dozen_groups_fit_beside_a_large_memory_budget()
+    {
+        using var machine = new TestMachine { MemoryLimit = 256 * Megabyte };
+        string groups = string.Join(',', Enumerable.Range(1, 50).Select(i => $"g{i}"));
+
+        machine.OptionsOf("--groups", groups, "--memory", "128MB").Node.MemoryBytes.ShouldBe(128 * Megabyte);
+    }
+
     [Theory]
     [InlineData("--memory", "100MB")]
     [InlineData("--max-body", "64MB")]

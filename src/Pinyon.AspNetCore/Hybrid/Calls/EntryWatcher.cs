@@ -77,12 +77,15 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
                 result = await _tiers.L2.ReadAsync(request, cancellationToken);
             }
 
-            return result is { Entry: { } entry, ChangeToken: { } changeToken, IsExpired: false }
-                ? new Watch(request with { Copy = (entry.Version, entry.Flags) }, changeToken, _tiers)
-                {
-                    Reads = FindReads(entry, sentAt),
-                }
-                : null;
+            if (result is not { Entry: { } entry, ChangeToken: { } changeToken, IsExpired: false }) return null;
+
+            // An entry that is already too old counts as missing, so its token changes with the next load.
+            TableReads? reads = FindReads(entry, sentAt);
+            bool isServed = sentAt < await _tiers.Freshness.GetServedUntilAsync(reads, sentAt, cancellationToken);
+            return new Watch(request with { Copy = (entry.Version, entry.Flags) }, changeToken, _tiers)
+            {
+                Reads = isServed ? reads : null,
+            };
         }
         catch (CacheException exception)
         {

@@ -15,6 +15,9 @@ namespace Pinyon.AspNetCore.Hybrid.Freshness;
 /// <param name="clock">The clock by which entries expire.</param>
 internal sealed class FreshnessRule(StalenessBound bound, ITableAccountant? accountant, MonotonicTime clock)
 {
+    /// <summary>The time by which the way to its owner can make a value seem younger.</summary>
+    private const long MaxTransitMilliseconds = 1000;
+
     public MonotonicTime Clock => clock;
 
     /// <inheritdoc cref="ITableAccountant.Positions"/>
@@ -35,7 +38,8 @@ internal sealed class FreshnessRule(StalenessBound bound, ITableAccountant? acco
     {
         if (reads is null || bound.Milliseconds is not { } maxAge) return long.MaxValue;
 
-        long until = reads.FirstQueryAt + maxAge;
+        // A query's time follows from the entry's expiration, so it lies in the future if that has been extended.
+        long until = reads.FirstQueryAt <= clock.Now + MaxTransitMilliseconds ? reads.FirstQueryAt + maxAge : 0;
         return calledAt < until || !CanConfirm(reads) ? until : accountant!.GetConfirmedUntil(reads.Stamps);
     }
 

@@ -142,9 +142,9 @@ internal sealed record MemoryPlan
     public long HeapBytes =>
         Math.Max(WorkingBytes - (ClientConnections * NativeBytesPerConnection), MinHeapBytes) + GroupBytes;
 
-    /// <summary>The number of groups that fit beside a server's entries and its smallest heap.</summary>
-    public long MaxGroups =>
-        FreeGroups + (Math.Max(GetUsableBytes(LimitBytes) - EntryBytes - MinHeapBytes, 0) / BytesPerGroup);
+    /// <summary>The number of groups that fit beside a server's entries and smallest heap, with a margin.</summary>
+    public long MaxGroups => FreeGroups
+        + (Math.Max(GetUsableBytes(LimitBytes) - EntryBytes - MinHeapBytes, MinHeapBytes / 8) / BytesPerGroup);
 
     /// <summary>Whether the entries leave less than <see cref="MinWorkingBytes"/> of the memory limit.</summary>
     public bool IsOvercommitted => EntryBytes > LimitBytes - GetRuntimeBytes(LimitBytes) - (MinWorkingBytes / 2);

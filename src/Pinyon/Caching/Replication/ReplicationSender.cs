@@ -312,11 +312,16 @@ internal sealed class ReplicationSender(
             {
                 // The senders retry, as they do after any call without a reply.
             }
+            catch (OutOfMemoryException error)
+            {
+                // The replica is healthy, so the writers must fail instead of skipping it.
+                completion.SetException(error);
+            }
             finally
             {
                 _transfers.TryRemove(id, out _);
                 Interlocked.Decrement(ref _transferCount);
-                completion.SetResult(result);
+                completion.TrySetResult(result);
             }
         }
     }

@@ -1,6 +1,3 @@
-using static Pinyon.Views.CallKind;
-using static Pinyon.Views.NodePhase;
-
 namespace Pinyon.Views;
 
 /// <summary>Decides what a call does in each phase of its node. <see cref="StartGate"/> carries that out.</summary>
@@ -8,17 +5,17 @@ internal static class PhasePolicy
 {
     public static Admission Decide(NodePhase phase, CallKind call) => (phase, call) switch
     {
-        (Serving, _) => Admission.Serve,
-        (Starting, _) => Admission.Wait,
-        (_, Load) => Admission.RunUncached,
+        (NodePhase.Serving, _) => Admission.Serve,
+        (NodePhase.Starting, _) => Admission.Wait,
+        (_, CallKind.Load) => Admission.RunUncached,
 
         // An application can need its cache before it can be ready, and its members can need that readiness.
-        (HostStarting, Write) => Admission.Wait,
-        (HostStarting, ReplayableWrite) => Admission.Defer,
+        (NodePhase.HostStarting, CallKind.Write) => Admission.Wait,
+        (NodePhase.HostStarting, CallKind.ReplayableWrite) => Admission.Defer,
 
         // Only a node that has never served may miss. Later, a false miss would replace a session with an empty one.
-        (HostStarting or Waiting, Read or OptionalRead) => Admission.RunUncached,
-        (Reconnecting, Read or Listing or Write or ReplayableWrite) => Admission.Wait,
+        (NodePhase.HostStarting or NodePhase.Waiting, CallKind.Read or CallKind.OptionalRead) => Admission.RunUncached,
+        (NodePhase.Reconnecting, not (CallKind.OptionalRead or CallKind.Optional)) => Admission.Wait,
         _ => Admission.Fail,
     };
 }
