@@ -230,7 +230,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
     {
         await using Shop shop = await StartAsync(configure: pinyon =>
             pinyon.Services.ConfigureDbContext<ShopContext>(options => options.AddInterceptors(new ConflictHider())));
-        await shop.ReadPriceAsync(1);
+        await ReadCentsAsync(shop);
         await using ShopContext db = shop.Open();
         await db.Database.BeginTransactionAsync();
         await db.Database.GetDbConnection().ExecuteAsync(SetPrice);
@@ -240,7 +240,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
 
         await AgeAsync(shop);
 
-        (await shop.ReadPriceAsync(1)).ShouldBe(7);
+        (await ReadCentsAsync(shop)).ShouldBe(7);
     }
 
     [Fact]

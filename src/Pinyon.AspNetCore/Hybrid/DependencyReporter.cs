@@ -39,7 +39,7 @@ internal sealed class DependencyReporter(IMeterFactory meters, ILoggerFactory lo
         if (notices.Length > 0 && !Interlocked.Exchange(ref _hasGauge, true)) CreateGauge();
         foreach (IGrouping<string, DependencyNotice> added in notices.Except(known).GroupBy(each => each.Message))
         {
-            string tables = string.Join(", ", added.Select(notice => notice.Table ?? "all tables"));
+            string tables = string.Join(", ", added.Select(notice => notice.Table ?? "any table"));
             HybridCacheLog.ShortLives(_logger, tables, database, added.Key);
         }
     }

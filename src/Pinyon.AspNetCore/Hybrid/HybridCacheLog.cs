@@ -43,8 +43,8 @@ internal static partial class HybridCacheLog
         ILogger logger, LogLevel level, string key, Type type, Exception exception);
 
     [LoggerMessage(EventId = Id, Level = LogLevel.Information, Message =
-        "Entries that depend on {Tables} of the database {Database} live only for MaxStaleness, because Pinyon cannot "
-        + "account for all changes. {Reason}")]
+        "Entries that depend on {Tables} of the database {Database} live only for MaxStaleness, 15 seconds by "
+        + "default, because Pinyon cannot account for all changes. {Reason}")]
     public static partial void ShortLives(ILogger logger, string tables, string database, string reason);
 
     [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =

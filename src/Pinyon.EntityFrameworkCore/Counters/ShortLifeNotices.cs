@@ -9,8 +9,8 @@ internal static class ShortLifeNotices
 
     public static DependencyNotice NoCounters { get; } = Create(
         "no_counters",
-        "Only PostgreSQL 15 or later, through an unwrapped connection of Npgsql, shows the changes of other programs. "
-        + Option);
+        "Only PostgreSQL 15 or later shows the changes of other programs, and only if no library wraps Npgsql's "
+        + $"connection. {Option}");
 
     public static DependencyNotice Standby { get; } =
         Create("standby", $"A standby does not count the changes that it replays. Query the primary. {Option}");

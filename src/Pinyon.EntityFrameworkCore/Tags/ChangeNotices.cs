@@ -10,7 +10,8 @@ internal static class ChangeNotices
         InvalidatesLists,
         "unknown_values",
         "The new values of the changed rows were too many, or could not be read, as after a failure or a rollback. "
-        + "Commit through EF Core instead of a TransactionScope or ADO.NET, and allow the role to read the table.");
+        + "If the saves succeed, commit through EF Core instead of a TransactionScope or ADO.NET, and allow the role "
+        + "to read the table.");
 
     public static DependencyNotice ManyRows { get; } =
         new(InvalidatesTable, "many_rows", $"More than {DatabaseTags.MaxRows} rows changed at once.");
@@ -33,7 +34,7 @@ internal static class ChangeNotices
         InvalidatesTable,
         "unexplained",
         "PostgreSQL has counted rows that no save of this cluster explains, such as those of another program, of raw "
-        + "SQL or of a rollback. AddPostgreSqlListener would invalidate only the changed rows.");
+        + "SQL, of a failed save or of a rollback. AddPostgreSqlListener would invalidate only the changed rows.");
 
     public static DependencyNotice CatalogChange { get; } = new(
         InvalidatesDatabase,

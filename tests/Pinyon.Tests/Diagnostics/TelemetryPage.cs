@@ -45,7 +45,7 @@ internal static class TelemetryPage
         | `pinyon.hybrid.local.entries` | gauge | Objects in the L1 cache. |
         | `pinyon.hybrid.local.usage` | gauge | Estimated memory used by the L1 cache. |
         | `pinyon.dependency.notices` | counter | Uncached results and broad invalidations, by `pinyon.cause`. |
-        | `pinyon.dependency.short_lives` | gauge | 1 for each table whose entries live only for `MaxStaleness`. |
+        | `pinyon.dependency.short_lives` | gauge | 1 for each table with short-lived entries, by cause and database. |
         | `pinyon.typed.mismatches` | counter | Reads of a typed group that found a value of another type. |
         | `pinyon.resp.buffers.size` | gauge | Memory for large Redis commands and unsent replies. |
         | `pinyon.resp.commands` | counter | Commands from Redis clients. |
