@@ -8,7 +8,7 @@ public sealed class SdcsTests(ITestOutputHelper output)
     [Fact]
     public async Task Three_nodes_answer_an_SDCS_client_as_SDCS_does()
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync();
+        await using LocalCluster cluster = await LocalCluster.StartAsync("--replicas", "0");
         string script = Path.Combine(AppContext.BaseDirectory, "clients", "sdcs.py");
 
         await using var client = RunningProcess.Start(

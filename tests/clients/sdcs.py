@@ -3,6 +3,7 @@
 
 usage: sdcs.py [--seed N] URL [URL ...]        for example: sdcs.py http://127.0.0.1:9527 http://127.0.0.1:9528
 
+Counts the calls between nodes, so start them as SDCS's are, with one copy of each entry (--replicas 0).
 Needs nothing but Python 3. Prints a line for each step; exits with 1 at the first wrong answer.
 """
 import argparse

@@ -21,6 +21,8 @@ public sealed class DoctorCommandTests
         ["warning reachability: node3 was not checked"] = Healthy().WithoutReport(3, "alive"),
         ["warning health: node2 is not ready. Importing."] =
             Healthy().WithReport(2, node => node with { Status = "joining", NotReadyReason = "Importing." }),
+        ["error health: node2 is not ready. Cut off."] =
+            Healthy().WithReport(2, node => node with { Status = "cut_off", NotReadyReason = "Cut off." }),
         ["warning health: On node1, node2 and node3: New."] =
             Healthy().WithReport(0, node => node with { Problems = [new() { Code = "future", Message = "New." }] }),
         ["error member lists: The member lists differ"] =

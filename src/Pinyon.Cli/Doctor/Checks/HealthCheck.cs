@@ -13,7 +13,7 @@ internal static class HealthCheck
         foreach (NodeInfo node in cluster.GetReports().Where(node => node.Status is not MemberText.Ready))
         {
             yield return new Finding(
-                Severity.Warning,
+                node.Status is "cut_off" ? Severity.Error : Severity.Warning,
                 $"{node.Name} is not ready. {node.NotReadyReason}",
                 node.Status switch
                 {

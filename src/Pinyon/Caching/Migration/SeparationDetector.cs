@@ -48,7 +48,9 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
         Stage.CatchingUp => "This node was cut off from most of its cluster, and serves again when it has caught up.",
         _ => $"This node is cut off: it reaches {ReachedCount} of {ClusterSize} members. That ends when enough members "
             + "return, exit or join"
-            + (HasMinimum ? $", or after {Timeout.TotalSeconds:0} s" : $", because it is below {minMembersOption}")
+            + (HasMinimum
+                ? $", or after {Timeout.TotalSeconds:0} s"
+                : $". The node keeps waiting, because it is below {minMembersOption}")
             + $". Silent members: {string.Join(", ", _silent.Keys.Order(StringComparer.Ordinal))}.",
     };
 

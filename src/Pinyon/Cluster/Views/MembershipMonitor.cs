@@ -51,11 +51,13 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
     {
         bool isProbeDue = ++_checks % ChecksPerProbe == 0 && !views.Current.States.IsJoining && NeedsProbes;
         if (isProbeDue && !views.LocalState.IsLeaving) node.Tasks.Observe(ProbeMembersAsync());
-        if (views.LocalState.IsLeaving || Problem is not { } problem)
+
+        // A cut has its own messages.
+        if (views.LocalState.IsLeaving || views.LocalState.StartGate.IsCutOff || Problem is not { } problem)
         {
             _failedChecks = 0;
         }
-        else if (views.LocalState.StartGate is { Obstacle: not null, IsCutOff: false })
+        else if (views.LocalState.StartGate.Obstacle is not null)
         {
             bool isDue = ++_checksBeforeJoin % ChecksPerWarning == ChecksBeforeFirstWarning;
             if (isDue && node.IsClient) NodeLog.ClientDisconnected(node.Logger, problem);

@@ -161,7 +161,7 @@ internal sealed class NodeHealth(
         NodeStatistics now = source.Statistics;
         _log.Check(now, views.Current.RingChecksum, views.Current.TakeRingMismatch(), node.Time.Now);
         _log.LogStuckThread(Threads.Problem);
-        _log.LogRefusedUpdates(DescribeRefusedUpdates());
+        if (!IsCutOff) _log.LogRefusedUpdates(DescribeRefusedUpdates());
         _droppedEntries.Check(now.Migration.EntriesDropped, node.Time.Now);
         members.Check();
         source.ReplicaMonitor.Check();
