@@ -7,12 +7,13 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>One node's loader: takes time, sometimes throws or hangs, and records its results.</summary>
 /// <remarks>Ignores its cancellation token: a load that is no longer awaited still completes.</remarks>
 /// <param name="node">The node that loads.</param>
+/// <param name="process">The node's process.</param>
 /// <param name="world">The source of randomness.</param>
 /// <param name="origin">The values and their faults.</param>
 /// <param name="history">Records each load.</param>
 /// <param name="time">The node's clock: a frozen node continues its loads when it resumes.</param>
 internal sealed class SimulatedLoader(
-    string node, World world, Origin origin, HistoryRecorder history, TimeProvider time)
+    string node, SimulatedProcess process, World world, Origin origin, HistoryRecorder history, TimeProvider time)
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(2);
 
@@ -31,6 +32,9 @@ internal sealed class SimulatedLoader(
 
     private async ValueTask<LoadResult> LoadAsync(CacheKey key)
     {
+        // The code of a stopped process runs a little longer, so that its calls end. A real one reaches no origin.
+        if (process.IsStopped) throw new InvalidOperationException("The process has stopped.");
+
         var load = new Operation
         {
             Client = $"loader at {node}",

@@ -334,7 +334,7 @@ internal sealed class World : IAsyncDisposable
 
         if (Scenario.Origin is { } origin)
         {
-            var loader = new SimulatedLoader(member.Name, this, origin, _history, time);
+            var loader = new SimulatedLoader(member.Name, process, this, origin, _history, time);
             foreach (GroupOptions group in options.Groups) loader.AddTo(group);
         }
 
