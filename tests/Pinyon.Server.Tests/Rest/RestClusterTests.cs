@@ -37,7 +37,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     [Trait("Tier", "integration")]
     public async Task A_group_report_has_its_settings_and_the_summed_statistics_of_all_nodes()
     {
-        (RestClient a, RestClient b) = await StartBothAsync("--groups", "users;ttl=5m");
+        (RestClient a, RestClient b) = await StartBothAsync("--groups", "users;ttl=5m;replicas=0");
         for (int i = 0; i < 20; i++) await a.SendAsync($"PUT /v1/groups/users/keys/key{i}", "value");
 
         // Each thread samples one read in eight for the hot keys, so every key needs a long run of reads.
@@ -204,7 +204,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     [Trait("Tier", "integration")]
     public async Task Leave_reports_the_remaining_slots_when_its_migration_is_cancelled()
     {
-        (RestClient a, _) = await StartBothAsync("--allow-leave", "--migration-rate=1KB");
+        (RestClient a, _) = await StartBothAsync("--allow-leave", "--migration-rate=1KB", "--replicas=0");
         for (int i = 0; i < 40; i++) await a.SendAsync($"PUT /v1/groups/default/keys/key{i}", new string('v', 50_000));
 
         Task<RestReply> leave = a.SendAsync("POST /v1/node/leave?wait=true");

@@ -85,6 +85,7 @@ public sealed class LongOutageTests
         {
             foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
             await PartitionAsync(cluster, "ab", "c", itsList);
+            await cluster.IsolateAsync('c', "ab");
             await cluster.On('a').RemoveAsync(OfC[0]);
             await FloodAsync(cluster, 'a');
             await cluster.SetAsync('c', OfC[2], "young");

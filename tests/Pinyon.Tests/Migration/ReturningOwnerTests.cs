@@ -163,7 +163,7 @@ public sealed class ReturningOwnerTests
             string others = string.Concat("abc".Except([owner]));
             string[] keys = ["untouched", "written", "deleted"];
             foreach (string key in keys) await cluster.SetAsync(owner, key, "old");
-            await cluster.CutOffAsync(owner, others);
+            await cluster.IsolateAsync(owner, others);
             await cluster.SetAsync(owner, "written", "new");
             await cluster.On(owner).RemoveAsync("deleted");
             for (int i = 0; i < 20_000; i++) await cluster.On(others[0]).RemoveAsync($"gone-{i}");
