@@ -77,12 +77,16 @@ public static class PinyonBuilderStoreExtensions
                 return new DependentPages(pages);
             })
             .AddSingleton<IOutputCacheStore>(services =>
-                new PinyonOutputCacheStore(services.GetRequiredService<DependentPages>().Group))
+            {
+                PinyonNode node = groupReference.GetNode(services);
+                long maxLocalBytes = node.Api.MemoryPlan.GetPageL1Bytes(node.Statistics.BudgetBytes);
+                return new PinyonOutputCacheStore(services.GetRequiredService<DependentPages>().Group, maxLocalBytes);
+            })
             .AddOutputCache();
         builder.Services.AddOptions<OutputCacheOptions>().Configure<IServiceProvider>((options, services) =>
             options.AddBasePolicy(new PageTrackingPolicy(
                 groupReference.GetGroup(services).Api.L2,
-                services.GetRequiredService<DependencyReporter>(),
+                services,
                 tracksDependencies: services.GetRequiredService<IOptions<PageTrackingOptions>>().Value.TracksQueries
                     || ClusterHybridCache.FindTracking(services).Length > 0)));
         return builder;

@@ -1,9 +1,11 @@
 using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.OutputCaching;
+using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
-using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 using Pinyon.Values;
 
@@ -15,36 +17,49 @@ namespace Pinyon.AspNetCore.Distributed;
 /// </summary>
 /// <remarks>
 /// The policy takes a version when a request starts. The store sends that version with the response, and the key's
-/// owner rejects the response if a later removal applies to it. The policy also checks the removals that this node
-/// knows of, because the middleware would share the response with the requests that wait for the same page.
+/// owner rejects the response if a later removal applies to it. Where it can, the policy also moves the combining of
+/// concurrent requests from the middleware to the <see cref="PageFlightTable"/>.
 /// </remarks>
 /// <param name="l2">The group of the output cache.</param>
-/// <param name="notices">Receives the notices of dependency tracking.</param>
+/// <param name="services">The application's services.</param>
 /// <param name="tracksDependencies">Whether the application tracks the dependencies of entries or queries.</param>
-internal sealed class PageTrackingPolicy(L2Cache l2, DependencyReporter notices, bool tracksDependencies)
+internal sealed class PageTrackingPolicy(L2Cache l2, IServiceProvider services, bool tracksDependencies)
     : IOutputCachePolicy
 {
-    private static readonly AsyncLocal<Page?> Stored = new();
-    private static readonly AsyncLocal<FreshnessRule?> CurrentFreshness = new();
+    private static readonly AsyncLocal<PageRequest?> Current = new();
+    private static readonly AsyncLocal<PageRequest?> Storing = new();
 
+    private readonly DependencyReporter _notices = services.GetRequiredService<DependencyReporter>();
     private FreshnessRule? _freshness;
 
-    /// <summary>The rule for the page that the middleware is reading, or null if no dependencies are tracked.</summary>
-    public static FreshnessRule? Freshness => CurrentFreshness.Value;
+    /// <summary>The request that the calling code belongs to, or null outside the middleware.</summary>
+    public static PageRequest? CurrentRequest => Current.Value;
 
-    /// <summary>The response that the middleware is storing, or null for other callers of the store.</summary>
-    public static Page? StoredPage => Stored.Value;
+    /// <summary>The request whose response the middleware is storing, or null for other callers of the store.</summary>
+    public static PageRequest? StoringRequest => Storing.Value;
+
+    // Resolved late, because another store may depend on the options that contain this policy.
+    private IOutputCacheStore Store => field ??= services.GetRequiredService<IOutputCacheStore>();
 
     // This method must not be async, or the endpoint would not run in the scope.
     public ValueTask CacheRequestAsync(OutputCacheContext context, CancellationToken cancellation)
     {
-        var page = new Page(l2.NextVersion());
-        context.HttpContext.Features.Set(page);
+        // An error handler can run the middleware again for the same request, which must not wait for itself.
+        IFeatureCollection features = context.HttpContext.Features;
+        features.Get<PageRequest>()?.Flight?.Dispose();
+
+        var page = new PageRequest(context, l2.NextVersion());
+        features.Set(page);
+        Current.Value = page;
+        if (Store is PinyonOutputCacheStore store && ReportsItsEnd(context.HttpContext))
+        {
+            page.MarkKey(store.Flights.NextNumber());
+        }
+
         if (!tracksDependencies) return default;
 
         // This policy runs for every request, and before the policies that decide whether the response is cached.
-        _freshness ??= FreshnessRule.Create(context.HttpContext.RequestServices, l2.EntryTime);
-        CurrentFreshness.Value = _freshness;
+        page.Freshness = _freshness ??= FreshnessRule.Create(services, l2.EntryTime);
         page.Reads = new EntryDependencies(cache: null, _freshness);
         var scope = FactoryScope.Enter(cache: this, keys: [], page.Reads);
         scope.IsTracking = () => context is { EnableOutputCaching: true, AllowCacheStorage: true }
@@ -61,38 +76,28 @@ internal sealed class PageTrackingPolicy(L2Cache l2, DependencyReporter notices,
         // An aborted request's response can be incomplete, and the requests that wait for it would receive it too.
         if (context.HttpContext.RequestAborted.IsCancellationRequested) context.AllowCacheStorage = false;
 
-        Page? page = context.HttpContext.Features.Get<Page>();
-        Stored.Value = page;
+        PageRequest? page = context.HttpContext.Features.Get<PageRequest>();
+        Storing.Value = page;
         if (page is null) return default;
 
         page.Inherited = page.Reads?.Combine() ?? Dependency.None;
-        if (page.Inherited.Notice is { } notice) notices.Report(context.HttpContext.Request.Path, notice);
+        if (page.Inherited.Notice is { } notice) _notices.Report(context.HttpContext.Request.Path, notice);
         long now = l2.EntryTime.Now;
         bool isExpired = page.Inherited.ExpiresAt <= now || _freshness?.Allows(page.Inherited.Reads, now) is false;
-        if (isExpired || IsRemoved(page, context.Tags)) context.AllowCacheStorage = false;
+        page.IsOutdated = IsRemoved(page, context.Tags);
+
+        // Without a flight, the middleware may share the response with requests that arrived after the removal.
+        if (isExpired || page is { IsOutdated: true, Flight: null }) context.AllowCacheStorage = false;
         return default;
     }
 
-    private bool IsRemoved(Page page, IEnumerable<string> tags) =>
+    // A context without a web server, as in a unit test, runs no callback that could release the waiting requests.
+    private static bool ReportsItsEnd(HttpContext context) =>
+        context.Features.Get<IHttpResponseFeature>()?.GetType() != typeof(HttpResponseFeature);
+
+    private bool IsRemoved(PageRequest page, IEnumerable<string> tags) =>
         page.StartVersion <= l2.Watermarks.Highest
         && l2.Watermarks.IsCleared(page.StartVersion, key: [], TagList.Encode(page.GetTags(tags)));
-
-    /// <summary>The state of one request to a cached endpoint.</summary>
-    /// <param name="startVersion">A version from before the endpoint has read anything.</param>
-    internal sealed class Page(ulong startVersion)
-    {
-        public ulong StartVersion => startVersion;
-
-        /// <summary>Receives the endpoint's reads, or is null if the application tracks none.</summary>
-        public EntryDependencies? Reads { get; set; }
-
-        /// <summary>The combination of all <see cref="Reads"/>, once the response is complete.</summary>
-        public Dependency Inherited { get; set; } = Dependency.None;
-
-        /// <summary>Returns the tags to store: the inherited ones, and those that the policies have set.</summary>
-        public string[] GetTags(IEnumerable<string> own) =>
-            TagList.Fit([.. KeyNormalizer.ToTags(own), .. Inherited.Tags]);
-    }
 
     /// <summary>The policy that turns tracking off for an endpoint.</summary>
     internal sealed class OptOut : IOutputCachePolicy

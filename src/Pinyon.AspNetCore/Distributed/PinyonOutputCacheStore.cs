@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using System.Text;
+using System.Runtime.ExceptionServices;
 using Microsoft.AspNetCore.OutputCaching;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
@@ -17,18 +17,24 @@ namespace Pinyon.AspNetCore.Distributed;
 /// Each key ends with the <see cref="BuildIdentity"/>, so that no instance serves the markup of another build. Tags and
 /// the beginnings of keys are the same in all builds, so a removal reaches the pages of all builds.
 /// </remarks>
-internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBufferStore
+/// <param name="group">The group of the output cache.</param>
+/// <param name="maxLocalBytes">The size of the in-process (L1) cache of pages.</param>
+internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalBytes) : IOutputCacheBufferStore
 {
-    /// <summary>The flags of an entry whose response is preceded by its <see cref="TableReads"/>.</summary>
-    private const uint HasReadsFlag = 1;
+    private readonly PageReader _reader = new(group, maxLocalBytes);
 
-    private readonly byte[] _keySuffix = Encoding.ASCII.GetBytes($"@{BuildIdentity.Current}");
+    public PageFlightTable Flights { get; } = new();
 
     public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(key);
-        return GroupBuffers.ToArray(group, await FindAsync(key, cancellationToken));
+
+        // The middleware only reads the array, but any other caller may modify it.
+        PageRequest? request = PageTrackingPolicy.CurrentRequest;
+        return request?.TryRemoveMark(ref key) is true
+            ? await FindOrWaitAsync(key, request, cancellationToken)
+            : (await _reader.ReadAsync(key, request?.Freshness, cancellationToken))?.AsSpan().ToArray();
     }
 
     public async ValueTask<bool> TryGetAsync(string key, PipeWriter destination, CancellationToken cancellationToken)
@@ -36,8 +42,13 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(destination);
-        if (await FindAsync(key, cancellationToken) is not { } page) return false;
-        await destination.WriteAsync(page.Bytes, cancellationToken);
+        PageRequest? request = PageTrackingPolicy.CurrentRequest;
+        byte[]? page = await (request?.TryRemoveMark(ref key) is true
+            ? FindOrWaitAsync(key, request, cancellationToken)
+            : _reader.ReadAsync(key, request?.Freshness, cancellationToken));
+        if (page is null) return false;
+
+        await destination.WriteAsync(page, cancellationToken);
         return true;
     }
 
@@ -56,22 +67,10 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(key);
-        PageTrackingPolicy.Page? page = PageTrackingPolicy.StoredPage;
-        long now = group.Api.L2.EntryTime.Now;
-        long remaining = (page?.Inherited.ExpiresAt ?? long.MaxValue) - now;
-        var entry = new CacheValue
-        {
-            TimeToLive = remaining < validFor.TotalMilliseconds ? TimeSpan.FromMilliseconds(remaining) : validFor,
-            Tags = page?.GetTags(tags.ToArray()) ?? KeyNormalizer.ToTags(tags.ToArray()),
-        };
-        if (page?.Inherited.Reads is { } reads)
-        {
-            long timeToLive = EntryLifetime.ToMilliseconds(entry.TimeToLive, 0);
-            entry = entry with { Flags = HasReadsFlag, TimeToLive = TimeSpan.FromMilliseconds(timeToLive) };
-            value = Prepend(reads.Shift(-(now + timeToLive)), value);
-        }
-
-        return GroupBuffers.WriteAsync(group, ToCacheKey(key), value, entry, page?.StartVersion, cancellationToken);
+        PageRequest? request = PageTrackingPolicy.StoringRequest;
+        return request?.TryRemoveMark(ref key) is true && request.Flight is not null
+            ? WriteAndShareAsync(key, value, tags, validFor, request, cancellationToken)
+            : WriteAsync(key, value, tags, validFor, request, cancellationToken);
     }
 
     public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
@@ -88,23 +87,77 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         return new ReadOnlySequence<byte>(buffer.WrittenMemory);
     }
 
-    private async ValueTask<CacheEntry?> FindAsync(string key, CancellationToken cancellationToken)
+    // Returns null if the request has to render the page. A failed lookup is thrown only then, so that the requests
+    // still share their renderings while the cache is unavailable.
+    private async ValueTask<byte[]?> FindOrWaitAsync(
+        string key, PageRequest request, CancellationToken cancellationToken)
     {
-        cancellationToken.ThrowIfCancellationRequested();
-        if (group.Api.Removals.HasPending) return null;
+        ExceptionDispatchInfo? failure = null;
+        while (true)
+        {
+            try
+            {
+                if (await _reader.ReadAsync(key, request.Freshness, cancellationToken) is { } page) return page;
+            }
+            catch (CacheException exception)
+            {
+                failure = ExceptionDispatchInfo.Capture(exception);
+            }
 
-        long calledAt = group.Api.L2.EntryTime.Now;
-        CacheEntry? found = await group.GetAsync(ToCacheKey(key), cancellationToken);
-        if (found is not { Flags: HasReadsFlag } page) return found;
-
-        var reader = new SequenceReader<byte>(new(page.Bytes));
-        if (PageTrackingPolicy.Freshness is not { } rule) return null;
-        if (TableReads.TryRead(ref reader) is not { } reads) return null;
-
-        reads = reads.Shift(calledAt + TimeMath.ToMilliseconds(page.TimeToLive));
-        bool isFresh = calledAt < await rule.GetServedUntilAsync(reads, calledAt, cancellationToken);
-        return isFresh ? page with { Bytes = page.Bytes[reads.Length..] } : null;
+            PageFlightResult result = await Flights.JoinOrStartAsync(key, request, cancellationToken);
+            if (result.MustRender) failure?.Throw();
+            if (result.MustRender || result.Page is not null) return result.Page;
+        }
     }
 
-    private CacheKey ToCacheKey(string key) => KeyNormalizer.ToKey(key, _keySuffix);
+    private async ValueTask WriteAndShareAsync(
+        string key,
+        ReadOnlySequence<byte> value,
+        ReadOnlyMemory<string> tags,
+        TimeSpan validFor,
+        PageRequest request,
+        CancellationToken cancellationToken)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        PageFlightTable.Flight flight = request.Flight!;
+        try
+        {
+            await WriteAsync(key, value, tags, validFor, request, cancellationToken);
+
+            // Fetch the page into L1 once, instead of once for each waiting request.
+            if (flight.HasWaiters) await _reader.ReadAsync(key, request.Freshness, cancellationToken);
+        }
+        finally
+        {
+            flight.Complete(flight.HasWaiters ? value.ToArray() : null);
+        }
+    }
+
+    private ValueTask WriteAsync(
+        string key,
+        ReadOnlySequence<byte> value,
+        ReadOnlyMemory<string> tags,
+        TimeSpan validFor,
+        PageRequest? request,
+        CancellationToken cancellationToken)
+    {
+        if (request is { IsOutdated: true }) return default;
+
+        long now = group.Api.L2.EntryTime.Now;
+        long remaining = (request?.Inherited.ExpiresAt ?? long.MaxValue) - now;
+        var entry = new CacheValue
+        {
+            TimeToLive = remaining < validFor.TotalMilliseconds ? TimeSpan.FromMilliseconds(remaining) : validFor,
+            Tags = request?.GetTags(tags.ToArray()) ?? KeyNormalizer.ToTags(tags.ToArray()),
+        };
+        if (request?.Inherited.Reads is { } reads)
+        {
+            long timeToLive = EntryLifetime.ToMilliseconds(entry.TimeToLive, 0);
+            entry = entry with { Flags = PageReader.HasReadsFlag, TimeToLive = TimeSpan.FromMilliseconds(timeToLive) };
+            value = Prepend(reads.Shift(-(now + timeToLive)), value);
+        }
+
+        CacheKey cacheKey = _reader.ToCacheKey(key);
+        return GroupBuffers.WriteAsync(group, cacheKey, value, entry, request?.StartVersion, cancellationToken);
+    }
 }

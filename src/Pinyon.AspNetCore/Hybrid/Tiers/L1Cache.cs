@@ -20,18 +20,25 @@ internal sealed class L1Cache
     private readonly LinkedList<L1Entry> _evictionOrder = [];
     private readonly ConcurrentQueue<string> _evictedKeys = [];
     private readonly Lock _lock = new();
-    private readonly HybridEventReporter _events;
+    private readonly HybridEventReporter? _events;
     private readonly long _maxBytes;
     private LinkedListNode<L1Entry>? _hand;
     private int _maxEntries;
     private long _bytes;
 
-    public L1Cache(PinyonHybridCacheOptions options, HybridEventReporter events, bool isEnabled)
+    /// <summary>Creates a cache that reports neither evictions nor metrics.</summary>
+    public L1Cache(int maxEntries, long maxBytes)
     {
-        _maxEntries = isEnabled ? options.MaxLocalEntries : 0;
-        _maxBytes = options.MaxLocalBytes;
-        _events = events;
+        _maxEntries = maxEntries;
+        _maxBytes = maxBytes;
         _bySpan = _entries.GetAlternateLookup<ReadOnlySpan<char>>();
+    }
+
+    /// <summary>Creates the cache of a <c>HybridCache</c>.</summary>
+    public L1Cache(PinyonHybridCacheOptions options, HybridEventReporter events, bool isEnabled)
+        : this(isEnabled ? options.MaxLocalEntries : 0, options.MaxLocalBytes)
+    {
+        _events = events;
         events.CreateObservableMetric(
             "pinyon.hybrid.local.entries",
             () => _evictionOrder.Count,
@@ -72,7 +79,8 @@ internal sealed class L1Cache
             UnlinkLocked(old);
             while (_evictionOrder.Count >= _maxEntries || _bytes + entry.Size > _maxBytes)
             {
-                _evictedKeys.Enqueue(EvictLocked());
+                string evicted = EvictLocked();
+                if (_events is not null) _evictedKeys.Enqueue(evicted);
             }
 
             entry.IsVisited = old is { IsVisited: true };
@@ -88,7 +96,7 @@ internal sealed class L1Cache
     /// </summary>
     public void ReportEvictions()
     {
-        while (_evictedKeys.TryDequeue(out string? key)) _events.Report(HybridCacheEventKind.Evicted, key);
+        while (_evictedKeys.TryDequeue(out string? key)) _events!.Report(HybridCacheEventKind.Evicted, key);
     }
 
     /// <summary>

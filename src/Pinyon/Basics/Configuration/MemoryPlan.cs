@@ -13,7 +13,7 @@ internal sealed record MemoryPlan
     //
     //                                       server      embedded node
     //   entries (native memory)             1/2         1/4, at most 256 MB
-    //   working memory (managed heap)       the rest    1/4, of which the node can use 3/8
+    //   working memory (managed heap)       the rest    1/4, of which the node can use 3/8, and copies of pages 1/4
     //   L1 cache (managed heap)             -           1/16, at most 64 MB; objects take about twice their size
     //   the application's own heap          -           the rest, about 1/2
     //
@@ -274,6 +274,9 @@ internal sealed record MemoryPlan
     /// </summary>
     public long GetExtraConnectionBytes(int maxConnections) =>
         Math.Max(WorkingBytes / 8, maxConnections * BytesPerConnection / 2);
+
+    /// <summary>Returns the size of the output cache's L1 cache, on a node with a given budget for entries.</summary>
+    public long GetPageL1Bytes(long entryBytes) => Math.Min(L1Bytes, entryBytes / 4);
 
     private static long GetGroupBytes(int groups) => Math.Max(groups - FreeGroups, 0) * BytesPerGroup;
 

@@ -1,0 +1,61 @@
+using System.Globalization;
+using Microsoft.AspNetCore.OutputCaching;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.AspNetCore.Serialization;
+using Pinyon.Values;
+
+namespace Pinyon.AspNetCore.Distributed;
+
+/// <summary>The state of one request that passes the output cache middleware.</summary>
+/// <param name="context">The middleware's state of the request.</param>
+/// <param name="startVersion">A version from before the endpoint has read anything.</param>
+internal sealed class PageRequest(OutputCacheContext context, ulong startVersion)
+{
+    /// <summary>A secret, so that no client can make a part of its URL look like a mark.</summary>
+    private static readonly string MarkPrefix = Guid.NewGuid().ToString("N").ToUpperInvariant();
+
+    private string? _mark;
+
+    public OutputCacheContext Context => context;
+
+    public ulong StartVersion => startVersion;
+
+    /// <summary>The request's position in the order of arrival, or 0 if its key has no mark.</summary>
+    public long Number { get; private set; }
+
+    /// <summary>The rule for the pages that the request reads, or null if the application tracks nothing.</summary>
+    public FreshnessRule? Freshness { get; set; }
+
+    /// <summary>Receives the endpoint's reads, or is null if the application tracks none.</summary>
+    public EntryDependencies? Reads { get; set; }
+
+    /// <summary>The combination of all <see cref="Reads"/>, once the response is complete.</summary>
+    public Dependency Inherited { get; set; } = Dependency.None;
+
+    /// <summary>Whether one of the response's tags is known to have been removed while it rendered.</summary>
+    public bool IsOutdated { get; set; }
+
+    /// <summary>The rendering through which other requests wait for this one, if there is one.</summary>
+    public PageFlightTable.Flight? Flight { get; set; }
+
+    /// <summary>Gives the request a cache key of its own, so that the middleware combines it with no other.</summary>
+    public void MarkKey(long number)
+    {
+        Number = number;
+        _mark = string.Create(CultureInfo.InvariantCulture, $"{MarkPrefix}{number}");
+        context.CacheVaryByRules.VaryByValues["pinyon"] = _mark;
+    }
+
+    /// <summary>Turns the key that the middleware uses for this request into the key of the page.</summary>
+    /// <returns>False for any other key, which stays as it is.</returns>
+    public bool TryRemoveMark(ref string key)
+    {
+        int start = _mark is null ? -1 : key.LastIndexOf(_mark, StringComparison.Ordinal);
+        if (start >= 0) key = key.Remove(start, _mark!.Length);
+        return start >= 0;
+    }
+
+    /// <summary>Returns the tags to store: the inherited ones, and those that the policies have set.</summary>
+    public string[] GetTags(IEnumerable<string> own) => TagList.Fit([.. KeyNormalizer.ToTags(own), .. Inherited.Tags]);
+}
