@@ -64,6 +64,8 @@ internal sealed class DependencyOptionsExtension(
         services.AddScoped<ContextLease.DisposalObserver>();
         Decorate<IQueryContextFactory>(services, static (inner, provider) =>
             new GuardedQueryContextFactory(inner, GetContext(provider)));
+        Decorate<IConcurrencyDetector>(services, static (inner, provider) =>
+            new GuardedConcurrencyDetector(inner, GetContext(provider)));
         if (_provider is not RelationalOptionsExtension)
         {
             Decorate<IQueryContextFactory>(services, static (inner, _) => new UnobservedQueryDetector(inner));

@@ -1,6 +1,7 @@
 using System.Data.Common;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
@@ -115,6 +116,29 @@ public sealed class BorrowedContextTests(PostgresServer postgres) : IClassFixtur
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call.WaitAsync(Patience));
         (await IsSleepingAsync()).ShouldBeFalse();
+        (await ReadAsync(db)).ShouldBe(100);
+    }
+
+    [Fact]
+    public async Task A_caller_that_gives_up_waits_until_EF_Core_has_ended_the_cancelled_operation()
+    {
+        _shop = await Shop.StartAsync(await postgres.NewDatabaseAsync(), configure: pinyon =>
+        {
+            pinyon.AddEntityFrameworkCore<TenantContext>();
+            pinyon.Services.AddDbContext<TenantContext>(options =>
+            {
+                _shop.UseDatabase(options);
+                options.UseNpgsql(npgsql => npgsql.ExecutionStrategy(each => new LingeringStrategy(each)));
+            });
+        });
+        await using Request request = Begin(tenant: 1);
+        TenantContext db = request.Db;
+        Task<int> call = GetAsync("single", () => SleepAsync(db, isAsync: true), null, _abort.Token);
+        await Wait.UntilAsync(IsSleepingAsync);
+
+        await _abort.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call.WaitAsync(Patience));
         (await ReadAsync(db)).ShouldBe(100);
     }
 
@@ -387,6 +411,35 @@ public sealed class BorrowedContextTests(PostgresServer postgres) : IClassFixtur
 
         protected override void OnModelCreating(ModelBuilder modelBuilder) =>
             modelBuilder.Entity<PriceRow>().HasQueryFilter(offer => offer.Id == Tenant);
+    }
+
+    /// <summary>Pauses between the failure of a command and the end of its operation, as a busy machine can.</summary>
+    private sealed class LingeringStrategy(ExecutionStrategyDependencies dependencies) : IExecutionStrategy
+    {
+        public bool RetriesOnFailure => false;
+
+        public TResult Execute<TState, TResult>(
+            TState state,
+            Func<DbContext, TState, TResult> operation,
+            Func<DbContext, TState, ExecutionResult<TResult>>? verifySucceeded) =>
+            operation(dependencies.CurrentContext.Context, state);
+
+        public async Task<TResult> ExecuteAsync<TState, TResult>(
+            TState state,
+            Func<DbContext, TState, CancellationToken, Task<TResult>> operation,
+            Func<DbContext, TState, CancellationToken, Task<ExecutionResult<TResult>>>? verifySucceeded,
+            CancellationToken cancellationToken = default)
+        {
+            try
+            {
+                return await operation(dependencies.CurrentContext.Context, state, cancellationToken);
+            }
+            catch (Exception)
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(300), CancellationToken.None);
+                throw;
+            }
+        }
     }
 
     /// <summary>A service scope that resolves its context on first use.</summary>
