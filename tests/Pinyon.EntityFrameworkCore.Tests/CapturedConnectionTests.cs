@@ -28,6 +28,7 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
         await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         PinyonHybridCache cache = shop.Get<PinyonHybridCache>();
         using var abort = new CancellationTokenSource();
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         ShopContext first = shop.Open();
         DbConnection connection = first.Database.GetDbConnection();
         Task<int> aborted = cache.GetOrCreateAsync("value", LoadAsync, cancellationToken: abort.Token).AsTask();
@@ -43,13 +44,21 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
         _resumed.SetResult();
 
         (await waiting).ShouldBe(1);
+        await ended.Task;
         (await cache.TryGetAsync<int>("value")).ShouldBe((true, 1));
 
         async ValueTask<int> LoadAsync(CancellationToken _)
         {
             _started.SetResult();
             await _resumed.Task;
-            return await connection.QuerySingleAsync<int>("SELECT 2");
+            try
+            {
+                return await connection.QuerySingleAsync<int>("SELECT 2");
+            }
+            finally
+            {
+                ended.SetResult();
+            }
         }
     }
 
