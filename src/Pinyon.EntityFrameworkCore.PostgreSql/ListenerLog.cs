@@ -10,7 +10,8 @@ internal static partial class ListenerLog
     public static partial void Listening(ILogger logger, string database, string context);
 
     [LoggerMessage(811, LogLevel.Warning,
-        "The cache can miss changes that other programs make to the database {Database} of {Context}. {Problem}")]
+        "Changes that other programs make to the database {Database} of {Context} can stay invisible for up to "
+        + "MaxStaleness. {Problem}")]
     public static partial void Problem(ILogger logger, string database, string context, string problem);
 
     [LoggerMessage(812, LogLevel.Information,

@@ -15,6 +15,7 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     // Like Orleans' "I am alive" column, a row's version shows that its process runs. A row expires when this process
     // has seen it unchanged for ExpiryTime. A failed poll restarts that time, because the others may have failed too.
 
+    /// <summary>The most rows that one poll reads, so that a flooded table cannot exhaust the memory.</summary>
     public const int MaxRows = 1024;
 
     public static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(5);

@@ -13,6 +13,7 @@ namespace Pinyon.Resp.Transport;
 /// </summary>
 internal sealed class StreamTransport : IConnectionTransport
 {
+    /// <summary>Keeps a client that never finishes its TLS handshake from holding a connection.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
     private const int BufferBytes = 16 << 10;

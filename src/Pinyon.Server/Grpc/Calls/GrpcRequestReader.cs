@@ -19,6 +19,7 @@ internal sealed class GrpcRequestReader(RequestBodyReader bodies, BatchLimiter b
     //   is compressed u8 | length u32
     private const int PrefixLength = 5;
 
+    /// <summary>Ends an upload of tiny or empty messages, which would never reach the size limit.</summary>
     private const int MaxUploadMessages = 100_000;
 
     /// <summary>The bytes that an upload may have in addition to its value, for its header and its prefixes.</summary>

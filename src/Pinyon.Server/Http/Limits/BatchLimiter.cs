@@ -15,6 +15,7 @@ internal sealed class BatchLimiter(long maxBytes, TimeProvider time, MemoryBudge
     /// <summary>The maximum total size of the values that one batch get returns, however much memory is free.</summary>
     public const int MaxReadBytes = 16 << 20;
 
+    /// <summary>The estimated memory of one key of a running batch, apart from its value.</summary>
     private const int BytesPerKey = 640;
 
     /// <summary>The memory that a batch get reserves for each value before the lengths are known.</summary>

@@ -23,7 +23,11 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
     // The query runs as a subquery with a row limit, because drivers read all remaining rows before they reuse a
     // connection. This also rejects statements other than SELECT. The key is always passed as a parameter.
     protected const int MaxRows = 2;
+
+    /// <summary>Shorter than the default load timeout, so that the error can name the connection.</summary>
     protected const int ConnectTimeoutSeconds = 5;
+
+    /// <summary>After a burst of loads, idle connections close, because a database allows only a few.</summary>
     protected const int IdleTimeoutSeconds = 60;
 
     private const int MaxErrorMessageLength = 300;

@@ -5,6 +5,7 @@ namespace Pinyon.Configuration;
 /// <summary>The key patterns that a node's options name.</summary>
 internal sealed class ConfiguredPatterns(IReadOnlyList<string> texts)
 {
+    /// <summary>The maximum number of patterns, which bounds the time to find a key's pattern.</summary>
     public const int MaxCount = 32;
 
     /// <summary>The maximum length of a pattern, in characters.</summary>

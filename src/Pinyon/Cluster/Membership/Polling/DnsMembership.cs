@@ -69,8 +69,8 @@ internal sealed partial class DnsMembership(
 
     [LoggerMessage(60, LogLevel.Warning,
         "The DNS name {Name} cannot be resolved: {Reason}. The member list is unchanged, and the lookup will be "
-        + "retried. If this persists, check the name and the DNS server. A Kubernetes service has no addresses until "
-        + "its first pod is ready.")]
+        + "retried. If this persists, check the name and the DNS server. A Kubernetes service needs "
+        + "publishNotReadyAddresses, or it has no addresses until its first pod is ready.")]
     private static partial void LogResolutionFailed(ILogger logger, string name, string reason);
 
     [LoggerMessage(61, LogLevel.Warning,
