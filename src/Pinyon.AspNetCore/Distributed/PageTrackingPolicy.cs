@@ -74,8 +74,8 @@ internal sealed class PageTrackingPolicy(L2Cache l2, DependencyReporter notices,
     }
 
     private bool IsRemoved(Page page, IEnumerable<string> tags) =>
-        page.StartVersion <= l2.Watermarks.Highest
-        && l2.Watermarks.IsCleared(page.StartVersion, key: [], TagList.Encode(page.GetTags(tags)));
+        l2.Watermarks.MayBeSuperseded(page.StartVersion)
+        && l2.Watermarks.IsSuperseded(page.StartVersion, key: default, TagList.Encode(page.GetTags(tags)));
 
     /// <summary>The state of one request to a cached endpoint.</summary>
     /// <param name="startVersion">A version from before the endpoint has read anything.</param>

@@ -77,7 +77,9 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
     public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        await group.Api.Removals.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+        tag = KeyNormalizer.ToTag(tag);
+        if (await group.Api.Removals.TryRemoveAtOnceAsync([tag], others: [], cancellationToken)) return;
+        await group.Api.Removals.RemoveByTagAsync(tag, cancellationToken);
     }
 
     private static ReadOnlySequence<byte> Prepend(TableReads reads, in ReadOnlySequence<byte> response)

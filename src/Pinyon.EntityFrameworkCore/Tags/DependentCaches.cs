@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.Configuration;
+using Pinyon.Invalidation;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 
@@ -33,7 +34,7 @@ internal sealed class DependentCaches(IServiceProvider services)
     public IEnumerable<CacheGroup> OwnGroups =>
         _ownCaches.Select(cache => cache.Group).Append(_ownPages?.Group).OfType<CacheGroup>();
 
-    /// <summary>Invalidates all entries, and then all pages, which may have been built from entries.</summary>
+    /// <summary>Invalidates all entries, and all pages, which may have been built from entries.</summary>
     /// <returns>False if the removal is deferred, because the application is starting.</returns>
     /// <exception cref="CacheException">The removal has failed, and will be replayed.</exception>
     public async Task<bool> RemoveAsync(ChangeSet changes)
@@ -48,10 +49,7 @@ internal sealed class DependentCaches(IServiceProvider services)
             for (Dictionary<CacheGroup, DependencyTracking> reached = []; groups.Except(reached).Any();)
             {
                 reached = groups;
-                var entries = Task.WhenAll(Select(groups, DependencyTracking.Entries).Select(RemoveEntriesAsync));
-                IEnumerable<Task> pages = Select(groups, DependencyTracking.Pages)
-                    .Select(group => new DependentPages(group).RemoveAfterAsync(entries, tags));
-                await Task.WhenAll([entries, .. pages]);
+                if (!await TryRemoveAtOnceAsync(groups, tags)) await RemoveInTurnAsync();
 
                 // A starting application defers its removals without an error.
                 isDeferred |= mayDefer && groups.Keys.Any(group => group.Api.Removals.HasPending);
@@ -64,6 +62,14 @@ internal sealed class DependentCaches(IServiceProvider services)
         finally
         {
             if (!isDelivered) RecordFailure(changes.DatabaseTag, tags[0], [.. groups.Keys]);
+        }
+
+        Task RemoveInTurnAsync()
+        {
+            var entries = Task.WhenAll(Select(groups, DependencyTracking.Entries).Select(RemoveEntriesAsync));
+            IEnumerable<Task> pages = Select(groups, DependencyTracking.Pages)
+                .Select(group => new DependentPages(group).RemoveAfterAsync(entries, tags));
+            return Task.WhenAll([entries, .. pages]);
         }
 
         Task RemoveEntriesAsync(CacheGroup group) =>
@@ -81,6 +87,16 @@ internal sealed class DependentCaches(IServiceProvider services)
     private static IEnumerable<CacheGroup> Select(
         Dictionary<CacheGroup, DependencyTracking> groups, DependencyTracking kind) =>
         groups.Where(group => group.Value.HasFlag(kind)).Select(group => group.Key);
+
+    private async Task<bool> TryRemoveAtOnceAsync(Dictionary<CacheGroup, DependencyTracking> groups, string[] tags)
+    {
+        RemovalReplayer[] all =
+            [.. groups.Where(each => each.Value is not DependencyTracking.None).Select(each => each.Key.Api.Removals)];
+        if (all is not [var first, .. var others] || !await first.TryRemoveAtOnceAsync(tags, others)) return false;
+
+        foreach (ClusterHybridCache cache in _ownCaches) cache.ReportRemoved(tags);
+        return true;
+    }
 
     private Dictionary<CacheGroup, DependencyTracking> FindGroups()
     {

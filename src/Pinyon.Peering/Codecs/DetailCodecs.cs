@@ -35,6 +35,7 @@ internal static class DetailCodecs
         [34] = new UpcomingRemovalCodec(),
         [35] = new TopologyCodec(),
         [36] = new SlotInvalidationCodec(),
+        [37] = new RemovalStepCodec(),
 
         // Details of results.
         [64] = new EntryMetadataCodec(),

@@ -53,6 +53,34 @@ internal sealed class UpcomingRemovalCodec : DetailCodec<UpcomingRemoval>
     }
 }
 
+/// <summary>
+/// Wire format: ID u64 | watermark u64 | further tags (<see cref="HashListCodec"/>) | number of further groups u32 |
+/// each group's name.
+/// </summary>
+internal sealed class RemovalStepCodec : DetailCodec<RemovalStep>
+{
+    public override RemovalStep? Read(ref MessageReader message)
+    {
+        (ulong id, ulong watermark) = (message.ReadUInt64(), message.ReadUInt64());
+        if (HashListCodec.Read(ref message, InvalidationRound.MaxFurtherTags) is not { } tags) return null;
+        ProtocolError error = message.ReadCount(RemovalStep.MaxFurtherGroups, sizeof(ushort), out int count);
+        if (error is not ProtocolError.None) return null;
+
+        string[] groups = count == 0 ? [] : new string[count];
+        for (int i = 0; i < count; i++) groups[i] = message.ReadName();
+        return new RemovalStep(id, tags, groups) { Watermark = watermark };
+    }
+
+    protected override void Write(RemovalStep detail, ref MessageWriter message)
+    {
+        message.Write(detail.Id);
+        message.Write(detail.Watermark);
+        HashListCodec.Write(detail.FurtherTags, ref message);
+        message.Write((uint)detail.FurtherGroups.Length);
+        foreach (string group in detail.FurtherGroups) message.Write(group);
+    }
+}
+
 /// <summary>Wire format: number of hashes u32 | each hash u64.</summary>
 internal static class HashListCodec
 {

@@ -30,7 +30,7 @@ internal sealed class InProcessPeer(
 
     private delegate Task<PeerReply> Exchange(CancellationToken cancellationToken);
 
-    public int Version => _isOpen ? ProtocolVersions.Current : 0;
+    public int Version => _isOpen || Reverse is not null ? ProtocolVersions.Current : 0;
 
     /// <summary>For a member's requests to a client: the client's handler, and an action to disconnect it.</summary>
     private (IPeerHandler Handler, Action Close)? Reverse { get; init; }

@@ -377,7 +377,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         using var scope = CallerContext.Leave();
         var migration = Task.WhenAll(
             _connector?.LeaveAsync() ?? MigrateAsync(),
-            WaitWhileAsync(static group => group.Invalidator.PendingRemovals.Count > 0));
+            WaitWhileAsync(static group => group.Invalidator.HasUnfinishedRemovals));
         return Api.OnLeaving is null ? migration : Task.WhenAll(migration, Api.OnLeaving(cancellationToken));
 
         async Task WaitWhileAsync(Func<LocalGroup, bool> isBusy)
@@ -445,6 +445,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         connector.Handler = new ClientNodeRequestHandler(connector, LocalGroups, channels, Context)
         {
             Reporter = Reporter,
+            Views = Views,
             Budget = Budgets.RepliesSent,
         };
         return connector;

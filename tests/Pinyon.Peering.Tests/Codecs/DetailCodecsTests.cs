@@ -42,6 +42,9 @@ public sealed class DetailCodecsTests
             .ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.AnnounceRemoval, new UpcomingRemoval(1, IsPrefix: false) { FurtherTags = tooManyTags })
             .ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.PrepareRemoval, new RemovalStep(1, tooManyTags, [])).ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.CommitRemoval, new RemovalStep(1, [], [.. Enumerable.Repeat("group", 64)]))
+            .ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.Publish, new ChannelScope((SubscriptionKind)4)).ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.Scan, new PeerScan(0, 1) { Type = EntryType.List + 1 })
             .ShouldBe(ProtocolError.BadDetail);

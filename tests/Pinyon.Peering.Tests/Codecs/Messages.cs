@@ -148,6 +148,11 @@ internal static class Messages
             },
         PeerOperation.AnnounceRemoval =>
             new UpcomingRemoval(AnyNumber(random), IsYes(random)) { FurtherTags = [AnyNumber(random), 5] },
+        PeerOperation.PrepareRemoval or PeerOperation.CommitRemoval =>
+            new RemovalStep(AnyNumber(random), [AnyNumber(random), 5], IsYes(random) ? [] : ["output", "blog:hybrid"])
+            {
+                Watermark = AnyNumber(random),
+            },
         PeerOperation.ControlTransaction =>
             new TransactionControl(AnyNumber(random), AnyOf<TransactionAction>(random), random.Next()),
         PeerOperation.AcquireLoadLease => new LoadLeaseRequest
@@ -222,6 +227,7 @@ internal static class Messages
         InvalidationRound round =>
             $"{round} {string.Join(',', round.FurtherTags)} {string.Join(',', round.Announcement?.Members ?? [])}",
         UpcomingRemoval removal => $"{removal} {string.Join(',', removal.FurtherTags)}",
+        RemovalStep step => $"{step} {string.Join(',', step.FurtherTags)} {string.Join(',', step.FurtherGroups)}",
         NameList names => HexOf(names.Encoded),
         WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
         PeerScan scan => $"{scan.Type} {scan.OwnershipHash} {TextOf(scan.Slots)}",

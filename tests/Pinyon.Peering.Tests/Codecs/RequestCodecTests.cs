@@ -58,7 +58,7 @@ public sealed class RequestCodecTests
             "AcquireLoadLease", "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
             "GetReport", "ReadProcedure", "WriteProcedure", "UpdateProcedure", "CountSubscribers",
             "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval", "ControlTransaction",
-            "ConfirmReplicas", "GetTopology", "UpdateTopology", "InvalidateSlots",
+            "ConfirmReplicas", "GetTopology", "UpdateTopology", "InvalidateSlots", "PrepareRemoval", "CommitRemoval",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(["Increment", "Expire", "ExpireAndIdle", "Idle"]);
         Enum.GetNames<Condition>().ShouldBe(["Always", "IfAbsent", "IfPresent", "IfVersion", "IfNewer"]);

@@ -8,6 +8,7 @@ using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.Invalidation;
 using Pinyon.Requests;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
@@ -215,14 +216,39 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
         WaitAsync(() => BatchRemover.RemoveAsync(Group, [.. keys ?? []], RemoveAsync), cancellationToken);
 
-    public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
-        _pages is null ? RemoveEntriesAsync(tag, cancellationToken) : RemoveByTagAsync([tag], cancellationToken);
+    public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
+    {
+        if (_pages is not null || string.IsNullOrEmpty(tag)) return RemoveByTagAsync([tag], cancellationToken);
+
+        ThrowIfDisposedOrCancelled(CancellationToken.None);
+        return RemoveOneAsync();
+
+        async ValueTask RemoveOneAsync()
+        {
+            CallerContext.LeaveInAsyncMethod();
+            if (!await TryRemoveAtOnceAsync([tag], cancellationToken)) await RemoveEntriesAsync(tag, cancellationToken);
+        }
+    }
 
     public override ValueTask RemoveByTagAsync(IEnumerable<string> tags, CancellationToken cancellationToken = default)
     {
+        ThrowIfDisposedOrCancelled(CancellationToken.None);
         string[] names = [.. (tags ?? []).Where(tag => !string.IsNullOrEmpty(tag))];
-        string[] pageTags = names.Contains(EntryTagValidator.WildcardTag) ? [PageTag, .. names] : names;
-        return WaitAsync(() => IncludePagesAsync(RemoveEntriesAsync(names), pageTags), cancellationToken);
+        return names.Length == 0 ? default : WaitAsync(RemoveAllAsync, cancellationToken);
+
+        async Task RemoveAllAsync()
+        {
+            if (await TryRemoveAtOnceAsync(names, CancellationToken.None)) return;
+
+            string[] pageTags = names.Contains(EntryTagValidator.WildcardTag) ? [PageTag, .. names] : names;
+            await IncludePagesAsync(RemoveEntriesAsync(names), pageTags);
+        }
+    }
+
+    /// <summary>Reports the events of a removal that has bypassed <see cref="RemoveEntriesAsync(string[])"/>.</summary>
+    public void ReportRemoved(string[] tags)
+    {
+        foreach (string tag in tags) _events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
     }
 
     /// <summary>Removes the entries that have any of some tags, but not the pages that were built from them.</summary>
@@ -272,6 +298,18 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private static Func<PinyonEntryContext, CancellationToken, ValueTask<T>> BindState<TState, T>(
         TState state, Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory) =>
         (context, token) => factory(state, context, token);
+
+    private async Task<bool> TryRemoveAtOnceAsync(string[] tags, CancellationToken cancellationToken)
+    {
+        if (tags.Contains(EntryTagValidator.WildcardTag)) return false;
+
+        RemovalReplayer[] pages = _pages is null ? [] : [_pages.Group.Api.Removals];
+        string[] normalized = Array.ConvertAll(tags, KeyNormalizer.ToTag);
+        if (!await Group.Api.Removals.TryRemoveAtOnceAsync(normalized, pages, cancellationToken)) return false;
+
+        ReportRemoved(tags);
+        return true;
+    }
 
     private ValueTask RemoveEntriesAsync(string tag, CancellationToken cancellationToken)
     {

@@ -5,7 +5,8 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <summary>Removes the pages of the output cache that have inherited a tag from an entry or a query.</summary>
 /// <remarks>
 /// A tag is removed from the pages only after it is gone from every <c>HybridCache</c>. Otherwise a page that starts
-/// between the two removals could be rendered from an old entry, and would be too recent to be removed.
+/// between the two removals could be rendered from an old entry, and would be too recent to be removed. A healthy
+/// cluster does not need this class, because it removes entries and pages with one watermark.
 /// </remarks>
 /// <param name="group">The group of the output cache.</param>
 internal sealed class DependentPages(CacheGroup group)

@@ -24,6 +24,7 @@ internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tag
     {
         if (l2.IsCutOff) return false;
         InvalidationWatermarks watermarks = l2.Watermarks;
+        if (watermarks.Prepared.Affects(tags)) return false;
         long raiseCount = watermarks.RaiseCount;
         if (raiseCount == Volatile.Read(ref _checkedRaiseCount)) return true;
         if (watermarks.IsCleared(entry.Version, key.Span, tags)) return false;

@@ -150,7 +150,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
     /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
     public bool IsInvalidated(in CacheKey key, in EntryLifetime lifetime, ulong version) =>
-        version <= l2.Watermarks.Highest && l2.Watermarks.IsSuperseded(version, key, TagList.Encode(lifetime.Tags));
+        l2.Watermarks.MayBeSuperseded(version)
+        && l2.Watermarks.IsSuperseded(version, key, TagList.Encode(lifetime.Tags));
 
     /// <summary>Returns the dependency of a factory that has just read <paramref name="entry"/>.</summary>
     public Dependency GetDependency(HybridCall call, L1Entry entry)

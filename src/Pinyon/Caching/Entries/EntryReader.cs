@@ -27,6 +27,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <summary>The versions of the group's missing keys.</summary>
     public RemovalVersionTable Removals { get; } = new();
 
+    /// <inheritdoc cref="InvalidationWatermarks.Prepared"/>
+    public PreparedRemovals Prepared { get; } = watermarks.Prepared;
+
     /// <summary>Returns the slot that a stored key has in this group.</summary>
     public int GetSlot(ReadOnlySpan<byte> key) => SlotMapping.GetSlot(key);
 
@@ -72,6 +75,20 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         Peek(key, ref buffer, out EntryHeader entry);
         attributes = EntryAttributes.Of(entry, buffer);
         return entry;
+    }
+
+    /// <summary>Returns whether one of the removals applies to a key's entry, even if it is hidden already.</summary>
+    [SkipLocalsInit]
+    public bool IsAffectedBy(ReadOnlySpan<PreparedRemoval> removals, in KeySpan key)
+    {
+        var buffer = new EntryBuffer(stackalloc byte[EntryPrefix.MaxLength]);
+        Peek(key, ref buffer, out EntryHeader entry);
+        foreach (PreparedRemoval removal in removals)
+        {
+            if (entry.Version != 0 && removal.Affects(buffer.Prefix.Tags)) return true;
+        }
+
+        return false;
     }
 
     /// <summary>Looks up a key and pins its entry, so that the value can be read in place.</summary>
@@ -174,8 +191,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public bool WasInvalidatedSince(in CacheKey key, in EntryHeader entry, ReadOnlySpan<byte> tags) =>
         entry.VisibleVersion != 0 && watermarks.IsInvalidated(entry.Version, key, tags);
 
-    /// <summary>Returns false if <see cref="IsSuperseded"/> is false for every key and all tags.</summary>
-    public bool MayBeSuperseded(ulong version) => version <= watermarks.Highest;
+    /// <inheritdoc cref="InvalidationWatermarks.MayBeSuperseded"/>
+    public bool MayBeSuperseded(ulong version) => watermarks.MayBeSuperseded(version);
 
     /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
     public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
@@ -215,7 +232,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         entry.Info.IsMarked ? Peek(CreateKey(entry.Key)).Type : EntryType.String;
 
     /// <summary>
-    /// Returns whether an entry found by a scan has been invalidated, for example by a clear or a tag removal.
+    /// Returns whether an entry found by a scan has been invalidated, for example by a clear or a tag removal. The
+    /// entry of a prepared removal has not, because its tags tell requests to wait.
     /// </summary>
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
@@ -230,7 +248,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
         version = info.Version;
         ReadOnlySpan<byte> tags = info.IsMarked ? EntryPrefix.Read(stored).Tags : default;
-        return watermarks.IsInvalidated(version, entry.Key, slot, tags);
+        return watermarks.IsInvalidated(version, entry.Key, slot, tags) && !Prepared.Affects(tags);
     }
 
     private ReadStatus ReadUnderLock(in KeySpan key, long now, ref EntryBuffer buffer)

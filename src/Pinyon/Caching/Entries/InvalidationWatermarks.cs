@@ -72,6 +72,9 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public event EventHandler? Forgetting;
 
+    /// <summary>The removals whose watermark may still rise, up to any version that has been issued so far.</summary>
+    public PreparedRemovals Prepared { get; } = new();
+
     /// <summary>Describes the watermarks of tags and key prefixes that this node no longer has.</summary>
     /// <remarks>Read this property after checking an entry against the watermarks, not before.</remarks>
     public ForgottenWatermarks Forgotten => _forgotten;
@@ -334,15 +337,20 @@ internal sealed class InvalidationWatermarks
     public bool IsCleared(ulong version, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags = default) =>
         version <= Group || _prefixes.Covers(key, version) || IsInvalidatedByTag(version, tags);
 
+    /// <summary>Returns false if <see cref="IsSuperseded"/> is false for every key and all tags.</summary>
+    public bool MayBeSuperseded(ulong version) => !Prepared.IsEmpty || version <= Highest;
+
     /// <summary>
     /// Returns whether the result of a load that started at <paramref name="version"/> is out of date, because a later
     /// clear, removal by tag or prefix, or expiration of all entries (<see cref="Expired"/>) applies to it.
     /// </summary>
     /// <remarks>
-    /// Forgotten prefixes do not matter, because the removal of a prefix ends the loads of its keys at once.
+    /// Forgotten prefixes do not matter, because the removal of a prefix ends the loads of its keys at once. The
+    /// prepared removals are read first, because each raises its watermark before it ends.
     /// </remarks>
     public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
-        version <= Expired || IsCleared(version, key.Bytes.Span, tags) || _forgottenTags.MayCover(version, tags);
+        Prepared.Affects(tags)
+        || version <= Expired || IsCleared(version, key.Bytes.Span, tags) || _forgottenTags.MayCover(version, tags);
 
     private bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
     {

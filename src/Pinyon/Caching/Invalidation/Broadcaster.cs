@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Diagnostics;
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Requests;
@@ -67,6 +68,20 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         await broadcast;
     }
 
+    /// <summary>Repeats a removal whose sender has prepared it, but has not sent its final watermark.</summary>
+    /// <inheritdoc cref="BroadcastAsync" path="/exception"/>
+    public Task RepeatAsync(PreparedRemoval removal) => RunAsync(
+        PeerOperation.RemoveTag, new PeerItem(removal.Tag), removal.FurtherTags, views.OldViewTimeout, removal.Id);
+
+    /// <summary>Returns the slot owners to which this node has no link, because member lists differ.</summary>
+    public IEnumerable<Member> FindUnlistedOwners()
+    {
+        HashSet<string> linked = [.. views.CurrentAndDepartingLinks.Select(link => link.Member.Name)];
+        return views.Current.States.Peers
+            .Where(peer => peer.IsUp && !linked.Contains(peer.Member.Name))
+            .Select(peer => peer.Member);
+    }
+
     private static CacheException CreateBusyException() =>
         new(CacheFailure.Busy, "Too many removals are in progress. Nothing was removed; retry later.");
 
@@ -77,7 +92,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         if (operation is PeerOperation.RemoveTag && !RemovalAnnouncer.ConcernsAllEntries(operation, item.Key))
         {
             bool isRemoved = await localGroup.Invalidator.TagBatcher.TryRemoveAsync(
-                StableHash.Of(item.Key.Bytes.Span),
+                [StableHash.Of(item.Key.Bytes.Span)],
                 furtherTags => RunWithPermitAsync(operation, item, furtherTags, timeout, CancellationToken.None),
                 PermitTimeout,
                 cancellationToken);
@@ -91,7 +106,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         if (watch is not null) watch.Result = RequestMeasurement.Done;
     }
 
-    private async Task RunWithPermitAsync(
+    private async Task<bool> RunWithPermitAsync(
         PeerOperation operation,
         PeerItem item,
         ulong[] furtherTags,
@@ -104,7 +119,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
-            await RunAsync(operation, item, furtherTags, timeout);
+            await RunAsync(operation, item, furtherTags, timeout, preparedId: null);
+            return true;
         }
         finally
         {
@@ -112,7 +128,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
     }
 
-    private async ValueTask RunAsync(PeerOperation operation, PeerItem item, ulong[] furtherTags, TimeSpan timeout)
+    private async Task RunAsync(
+        PeerOperation operation, PeerItem item, ulong[] furtherTags, TimeSpan timeout, ulong? preparedId)
     {
         CancellationToken cancellationToken = node.Tasks.Stopping;
 
@@ -123,7 +140,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         {
             ClearId = operation is PeerOperation.Clear ? node.CreateId() : 0,
             FurtherTags = furtherTags,
-            Announcement = await announcer.AnnounceAsync(operation, item.Key, furtherTags, deadline, cancellationToken),
+            Announcement = await announcer.AnnounceAsync(
+                operation, item.Key, furtherTags, preparedId, deadline, cancellationToken),
         };
 
         // 2. Collect the highest watermark.
@@ -211,8 +229,9 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             request.Items, item => item with { Detail = InvalidationRound.Of(item) with { Relay = relay } }),
     };
 
-    // A clear keeps to the request timeout, because transactions wait between its rounds.
-    private Deadline StartRound(PeerRequest request, TimeSpan timeout)
+    /// <summary>Returns the deadline of a round that starts now.</summary>
+    /// <remarks>A clear keeps to the request timeout, because transactions wait between its rounds.</remarks>
+    public Deadline StartRound(PeerRequest request, TimeSpan timeout)
     {
         bool isClear = request.Operation is PeerOperation.Clear;
         return Deadline.After(isClear || timeout > MinRoundTimeout ? timeout : MinRoundTimeout, node.TimeProvider);
@@ -270,10 +289,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         PeerHeader header = request.Header with { Clock = now, NotAfter = notAfter };
         request = WithRelay(request, RelayMode.Never) with { Header = header };
 
-        HashSet<string> linked = [.. views.CurrentAndDepartingLinks.Select(link => link.Member.Name)];
-        return Task.WhenAll(views.Current.States.Peers
-            .Where(peer => peer.IsUp && !linked.Contains(peer.Member.Name))
-            .Select(peer => SendToOwnerAsync(peer.Member)));
+        return Task.WhenAll(FindUnlistedOwners().Select(SendToOwnerAsync));
 
         async Task SendToOwnerAsync(Member owner)
         {
@@ -322,7 +338,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private bool IsRelevant(MemberFailure failure) => views.CurrentAndDepartingLinks.Contains(failure.Link);
 
     /// <summary>Sends one round's request to a member, and returns its outcome, or null if it is down.</summary>
-    private async ValueTask<ItemOutcome?> SendAsync(
+    public async ValueTask<ItemOutcome?> SendAsync(
         MemberLink link, PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
     {
         // An attempt that is sent just before a ping marks the member as down would have to be waited out.

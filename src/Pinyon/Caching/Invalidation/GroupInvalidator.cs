@@ -55,6 +55,9 @@ internal sealed class GroupInvalidator(
         set => Volatile.Write(ref field, value);
     } = PendingRemovals.None;
 
+    /// <summary>Whether a removal of this node's callers is still running, or waits for its replay.</summary>
+    public bool HasUnfinishedRemovals => PendingRemovals.Count > 0 || BroadcastPermits.UsedBytes > 0;
+
     /// <summary>The locks of the group's keys.</summary>
     public required KeyLockTable KeyLocks { get; init; }
 
@@ -145,6 +148,7 @@ internal sealed class GroupInvalidator(
         if (item.Detail is InvalidationRound { Watermark: > 0, Announcement: { } announcement })
         {
             nearCache?.Removals.Complete(announcement.Id);
+            watermarks.Prepared.Complete(announcement.Id, node.Tasks);
         }
 
         Observer?.OnInvalidated();

@@ -27,12 +27,14 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
         operation is PeerOperation.Clear || StableHash.Of(name.Bytes.Span) == TagList.ExpiredHash;
 
     /// <summary>Announces the removal of a prefix, or of a tag and the further tags with the given hashes.</summary>
+    /// <remarks>A removal that repeats a prepared one has that one's ID, and so completes it.</remarks>
     /// <returns>The members that have confirmed, or null if the operation concerns all entries.</returns>
     /// <exception cref="CacheException">A member was still delaying the removal at the deadline.</exception>
     public async ValueTask<RemovalAnnouncement?> AnnounceAsync(
         PeerOperation operation,
         CacheKey name,
         ulong[] furtherTags,
+        ulong? preparedId,
         Deadline deadline,
         CancellationToken cancellationToken)
     {
@@ -40,7 +42,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
 
         ClusterView view = views.Current;
         ulong now = node.Clock.Next();
-        ulong id = now ^ StableHash.OfName(view.Self.Name);
+        ulong id = preparedId ?? (now ^ StableHash.OfName(view.Self.Name));
         var removal = new UpcomingRemoval(id, operation is PeerOperation.RemovePrefix) { FurtherTags = furtherTags };
         var item = new PeerItem(name) { Detail = removal };
         var header = new PeerHeader(view.RingChecksum, now, IsRedirected: false, NotAfter: 0);
@@ -48,12 +50,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
 
         // Begin with this node, so that a removal that has to wait here costs no requests.
         string? self = await AnnounceToAsync(link: null);
-        Task<string?>[] replies = [.. view.Links.Select(AnnounceToAsync)];
-        Task<string?[]> others = Task.WhenAll(replies);
-        bool isPrompt = await others.CompletesWithinAsync(RelayProbeDelay, node.TimeProvider, cancellationToken);
-        if (!isPrompt) PrepareRelay(view, replies);
-
-        string?[] confirmed = [self, .. await others];
+        string?[] confirmed = [self, .. await WhenAllAsync(view.Links, AnnounceToAsync)];
         ulong[] members = [.. confirmed.OfType<string>().Select(StableHash.OfName)];
         return new RemovalAnnouncement(id, HybridClock.Add(now, RemovalAnnouncement.Lifetime), members);
 
@@ -72,6 +69,16 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
         }
     }
 
+    /// <summary>Sends the first request of a removal to some members, and returns their replies.</summary>
+    public async Task<T[]> WhenAllAsync<T>(IReadOnlyList<MemberLink> links, Func<MemberLink, Task<T>> send)
+    {
+        Task<T>[] replies = [.. links.Select(send)];
+        Task<T[]> all = Task.WhenAll(replies);
+        bool isPrompt = await all.CompletesWithinAsync(RelayProbeDelay, node.TimeProvider, node.Tasks.Stopping);
+        if (!isPrompt) PrepareRelay(links, replies);
+        return await all;
+    }
+
     /// <summary>Records an announcement on this node, and passes it on to this node's clients.</summary>
     public async ValueTask<PeerStatus> HandleAsync(PeerRequest request)
     {
@@ -86,10 +93,10 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
 
     // The broadcast is relayed to a member that is down. Lets the likely relay find out together with this node, and
     // not afterwards, whether the silent members are down.
-    private void PrepareRelay(ClusterView view, Task[] replies)
+    private void PrepareRelay(IReadOnlyList<MemberLink> links, Task[] replies)
     {
-        MemberLink[] silent = [.. view.Links.Where((_, index) => !replies[index].IsCompleted)];
-        MemberLink? relay = view.Links.Except(silent).FirstOrDefault(static link => link.State is LinkState.Open);
+        MemberLink[] silent = [.. links.Where((_, index) => !replies[index].IsCompleted)];
+        MemberLink? relay = links.Except(silent).FirstOrDefault(static link => link.State is LinkState.Open);
         if (silent.Length > 0 && relay is not null) node.Tasks.Observe(relay.RequestProbesAsync(silent));
     }
 

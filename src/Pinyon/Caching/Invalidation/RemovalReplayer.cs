@@ -1,5 +1,6 @@
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
+using Pinyon.Operations;
 using Pinyon.Requests;
 using Pinyon.Views;
 
@@ -21,6 +22,7 @@ internal sealed class RemovalReplayer(
 
     private static readonly TimeSpan MaxRetryInterval = TimeSpan.FromSeconds(5);
 
+    private readonly TagRemovalCoordinator _coordinator = new(router.LocalGroup, broadcaster, views, node);
     private readonly Lock _lock = new();
     private bool _isReplaying;
     private long _replayingSince;
@@ -35,6 +37,8 @@ internal sealed class RemovalReplayer(
 
     private StartGate StartGate => views.LocalState.StartGate;
 
+    private LocalGroup Group => router.LocalGroup;
+
     private PendingRemovals Pending
     {
         get => router.LocalGroup.Invalidator.PendingRemovals;
@@ -48,6 +52,27 @@ internal sealed class RemovalReplayer(
     /// <inheritdoc cref="RemoveAsync"/>
     public Task RemoveByTagAsync(string tag, CancellationToken cancellationToken) =>
         RunAsync(new PendingRemoval(PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag).Key), cancellationToken);
+
+    /// <summary>Removes tags from this group and others within one round trip, if the cluster is healthy.</summary>
+    /// <param name="tags">The tags.</param>
+    /// <param name="others">The replayers of the other groups.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>False if the caller must use <see cref="RemoveByTagAsync"/> for each tag and group.</returns>
+    public async Task<bool> TryRemoveAtOnceAsync(
+        string[] tags, RemovalReplayer[] others, CancellationToken cancellationToken = default)
+    {
+        bool isOneNode = Array.TrueForAll(others, other => other.StartGate == StartGate);
+        if (!isOneNode || cancellationToken.IsCancellationRequested) return false;
+        try
+        {
+            return await _coordinator.TryRemoveAsync(tags, Array.ConvertAll(others, static other => other.Group))
+                .WaitAsync(cancellationToken);
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
 
     /// <inheritdoc cref="RemoveAsync"/>
     public Task ClearAsync(CancellationToken cancellationToken) =>

@@ -21,18 +21,18 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
     private TagBatch? _nextBatch;
     private Task _latestBroadcast = Task.CompletedTask;
 
-    /// <summary>Adds a tag to the next batch, and completes or fails with that batch's broadcast.</summary>
-    /// <param name="tagHash">The hash of the tag.</param>
+    /// <summary>Adds tags to the next batch, and completes or fails with that batch's broadcast.</summary>
+    /// <param name="tagHashes">The hashes of at most <see cref="MaxBatchTags"/> tags.</param>
     /// <param name="broadcast">
-    /// Removes the tag, and the further tags whose hashes it receives. It is called only for a batch's first tag.
+    /// Removes the first tag, and the further tags whose hashes it receives. It is called only for a batch's first tag.
     /// </param>
     /// <param name="timeout">How long to wait while the next batch is full.</param>
     /// <param name="cancellationToken">Cancels only that wait.</param>
-    /// <returns>False if the wait timed out. The tag has then not been removed.</returns>
+    /// <returns>The result of the broadcast, or false if the wait timed out.</returns>
     public async Task<bool> TryRemoveAsync(
-        ulong tagHash, Func<ulong[], Task> broadcast, TimeSpan timeout, CancellationToken cancellationToken)
+        ulong[] tagHashes, Func<ulong[], Task<bool>> broadcast, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (!await _nextBatchPermits.WaitAsync(1, timeout, cancellationToken)) return false;
+        if (!await _nextBatchPermits.WaitAsync(tagHashes.Length, timeout, cancellationToken)) return false;
 
         TagBatch batch;
         bool isFirst;
@@ -40,13 +40,12 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
         {
             isFirst = _nextBatch is null;
             batch = _nextBatch ??= new TagBatch(_latestBroadcast);
-            batch.TagHashes.Add(tagHash);
+            batch.TagHashes.AddRange(tagHashes);
             _latestBroadcast = batch.Task;
         }
 
         if (isFirst) await RunAsync(batch, broadcast);
-        await batch.Task;
-        return true;
+        return await batch.Task;
     }
 
     /// <summary>Calls a function that starts several removals, and delays the first until it has returned.</summary>
@@ -78,15 +77,14 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
         }
     }
 
-    private async Task RunAsync(TagBatch batch, Func<ulong[], Task> broadcast)
+    private async Task RunAsync(TagBatch batch, Func<ulong[], Task<bool>> broadcast)
     {
         await batch.PreviousBroadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, CancellationToken.None);
         lock (_lock) _nextBatch = null;
         _nextBatchPermits.Release(batch.TagHashes.Count);
         try
         {
-            await broadcast([.. batch.TagHashes.Skip(1)]);
-            batch.SetResult();
+            batch.SetResult(await broadcast([.. batch.TagHashes.Skip(1)]));
         }
         catch (Exception exception)
         {
@@ -95,7 +93,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
     }
 
     private sealed class TagBatch(Task previousBroadcast)
-        : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+        : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public Task PreviousBroadcast => previousBroadcast;
 

@@ -36,9 +36,15 @@ internal sealed class KeyReader(
         store.Prefetch(hashes);
     }
 
-    /// <summary>Returns whether this node serves a key, and no transaction is replacing the key's value.</summary>
+    /// <summary>Returns whether this node serves a key, and no transaction or removal is changing its value.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool CanReadNow(ClusterView view, in KeySpan key) => view.IsServing(key.Slot) && !gate.BlocksRead(key.Hash);
+    public bool CanReadNow(ClusterView view, in KeySpan key) => view.IsServing(key.Slot) && !gate.BlocksRead(key.Hash)
+        && (reader.Prepared.IsEmpty || !reader.IsAffectedBy(reader.Prepared.All, key));
+
+    /// <summary>Returns whether a removal applies to any item's stored entry, or to the tags that it writes.</summary>
+    public bool IsAffectedBy(PreparedRemoval removal, PeerItem[] items) => Array.Exists(items, item =>
+        (!item.Tags.IsDefaultOrEmpty && removal.Affects(TagList.Encode(item.Tags)))
+        || reader.IsAffectedBy([removal], item.Key));
 
     /// <inheritdoc cref="RemovalVersionTable.Get"/>
     public ulong GetMissVersion(ulong keyHash) => reader.Removals.Get(keyHash);

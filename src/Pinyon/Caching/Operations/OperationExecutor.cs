@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Values;
@@ -25,6 +26,39 @@ internal sealed class OperationExecutor(
     public ValueTask<OperationResults> ExecuteAsync(PeerRequest request, Caller caller, CancellationToken cancellation)
     {
         if (request.Header.IsSharedFrame) return new FrameExecutor(request, caller, group, views, node).ExecuteAsync();
+        return group.Watermarks.Prepared.IsEmpty || !request.Operation.IsForOwner() || request.Operation.IsUrgent()
+            ? ExecuteNowAsync(request, caller, cancellation)
+            : ExecuteAfterRemovalsAsync(request, caller, cancellation);
+    }
+
+    /// <summary>Executes a request whose results need no budget, such as this node's part of a clear.</summary>
+    public async ValueTask<PeerResult[]> ExecuteAsync(PeerRequest request, CancellationToken cancellation) =>
+        (await ExecuteAsync(request, caller: default, cancellation)).Results;
+
+    /// <summary>Answers a read on a node that has not joined its cluster, where every key is missing.</summary>
+    /// <param name="item">The item to read.</param>
+    /// <param name="loads">Whether the caller runs its own loader afterwards.</param>
+    public PeerResult ReadBeforeJoin(in PeerItem item, bool loads) =>
+        item.Procedure is null ? new(PeerStatus.NotFound) { IsNotLoaded = loads } : group.Atomic.ReadBeforeJoin(item);
+
+    // Waits only for the removals that are prepared now. The caller of a later one has not returned yet.
+    private async ValueTask<OperationResults> ExecuteAfterRemovalsAsync(
+        PeerRequest request, Caller caller, CancellationToken cancellation)
+    {
+        PreparedRemovals prepared = group.Watermarks.Prepared;
+        foreach (PreparedRemoval removal in prepared.All)
+        {
+            var wait = TimeSpan.FromMilliseconds(removal.AwaitedUntil - node.Time.Now);
+            if (wait <= TimeSpan.Zero || !group.KeyReader.IsAffectedBy(removal, request.Items)) continue;
+            await prepared.WaitAsync(removal).CompletesWithinAsync(wait, node.TimeProvider, cancellation);
+        }
+
+        return await ExecuteNowAsync(request, caller, cancellation);
+    }
+
+    private ValueTask<OperationResults> ExecuteNowAsync(
+        PeerRequest request, Caller caller, CancellationToken cancellation)
+    {
         if (request.Header.FallbackRank > 0)
         {
             // A request to a fallback node must not find outdated entries.
@@ -39,16 +73,6 @@ internal sealed class OperationExecutor(
             _ => RunAsync(request, caller, cancellation),
         };
     }
-
-    /// <summary>Executes a request whose results need no budget, such as this node's part of a clear.</summary>
-    public async ValueTask<PeerResult[]> ExecuteAsync(PeerRequest request, CancellationToken cancellation) =>
-        (await ExecuteAsync(request, caller: default, cancellation)).Results;
-
-    /// <summary>Answers a read on a node that has not joined its cluster, where every key is missing.</summary>
-    /// <param name="item">The item to read.</param>
-    /// <param name="loads">Whether the caller runs its own loader afterwards.</param>
-    public PeerResult ReadBeforeJoin(in PeerItem item, bool loads) =>
-        item.Procedure is null ? new(PeerStatus.NotFound) { IsNotLoaded = loads } : group.Atomic.ReadBeforeJoin(item);
 
     /// <summary>Executes a write request. From the first item that has to wait, it needs a sequence.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]

@@ -128,6 +128,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         completion = default;
         bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
         if (!isSupported || item is not { Stream: null, Type: EntryType.String }) return false;
+        if (!item.Tags.IsDefaultOrEmpty && !group.Watermarks.Prepared.IsEmpty) return false;
 
         PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
         var write = new KeyWrite(operation, slotted);

@@ -56,6 +56,26 @@ internal sealed record UpcomingRemoval(ulong Id, bool IsPrefix) : PeerDetail
 }
 
 /// <summary>
+/// The detail of <see cref="PeerOperation.PrepareRemoval"/> and <see cref="PeerOperation.CommitRemoval"/>.
+/// </summary>
+/// <param name="Id">Identifies the removal in both requests.</param>
+/// <param name="FurtherTags">The hashes of the tags that are removed together with the item's tag.</param>
+/// <param name="FurtherGroups">The groups from which the tags are removed in addition to the request's group.</param>
+internal sealed record RemovalStep(ulong Id, ulong[] FurtherTags, string[] FurtherGroups) : PeerDetail
+{
+    /// <summary>The version of the peer protocol that has added both operations.</summary>
+    public const int ProtocolVersion = 3;
+
+    /// <summary>The maximum length of <see cref="FurtherGroups"/>.</summary>
+    public const int MaxFurtherGroups = 63;
+
+    /// <summary>In the commit, the version up to which all members invalidate entries.</summary>
+    public ulong Watermark { get; init; }
+
+    public override long Bytes => (sizeof(ulong) * FurtherTags.Length) + FurtherGroups.Sum(static name => name.Length);
+}
+
+/// <summary>
 /// The request of <see cref="PeerOperation.DropEntries"/>: the receiver may have missed removals, and the sender no
 /// longer knows which keys they removed.
 /// </summary>

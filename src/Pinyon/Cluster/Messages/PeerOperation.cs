@@ -213,4 +213,14 @@ internal enum PeerOperation : byte
     /// Ends the receiver's cached copies in whole slots. The single item has a <see cref="SlotInvalidation"/>.
     /// </summary>
     InvalidateSlots,
+
+    /// <summary>
+    /// The first phase of a tag removal whose caller waits for only one round trip. The single item has a tag as its
+    /// key, and a <see cref="RemovalStep"/>. <see cref="PeerStatus.Ok"/> confirms that neither the receiver nor its
+    /// clients serve the affected entries any longer.
+    /// </summary>
+    PrepareRemoval,
+
+    /// <summary>The second phase of that removal, which has its <see cref="RemovalStep.Watermark"/>.</summary>
+    CommitRemoval,
 }

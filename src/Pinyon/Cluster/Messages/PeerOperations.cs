@@ -179,6 +179,8 @@ internal static class PeerOperations
             MaxItems = 1,
             MaxKeyLength = 0,
         },
+        DefineRemovalStep(PeerOperation.PrepareRemoval, [Ok, NotFound]),
+        DefineRemovalStep(PeerOperation.CommitRemoval, [Ok]),
     ];
 
     /// <summary>Returns the operation's row of the table.</summary>
@@ -281,6 +283,15 @@ internal static class PeerOperations
     // than the replica's.
     private static bool HasCondition(PeerOperation operation, in PeerItem item) =>
         operation is PeerOperation.Replicate || item.When is not Condition.Always || item.Detail is ComputationStart;
+
+    private static OperationDefinition DefineRemovalStep(PeerOperation operation, PeerStatus[] statuses) =>
+        new(operation, Urgent, statuses)
+        {
+            Detail = typeof(RemovalStep),
+            MaxItems = 1,
+            MinKeyLength = 1,
+            MaxKeyLength = PeerItem.MaxTagLength,
+        };
 
     private static OperationDefinition DefineProcedure(
         PeerOperation operation, OperationTraits traits, PeerStatus[] refusals) =>

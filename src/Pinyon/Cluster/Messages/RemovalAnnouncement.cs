@@ -15,5 +15,11 @@ internal sealed record RemovalAnnouncement(ulong Id, ulong ValidUntil, ulong[] M
     /// <summary>The reading of the hybrid logical clock in the announcement's requests.</summary>
     public ulong SentAt => HybridClock.Subtract(ValidUntil, Lifetime);
 
-    public bool Includes(ulong nameHash) => Members.AsSpan().Contains(nameHash);
+    private bool IncludesAll { get; init; }
+
+    /// <summary>Returns an announcement that is not sent, for a removal that all members must confirm.</summary>
+    public static RemovalAnnouncement ToAllMembers(ulong id, ulong sentAt) =>
+        new(id, HybridClock.Add(sentAt, Lifetime), Members: []) { IncludesAll = true };
+
+    public bool Includes(ulong nameHash) => IncludesAll || Members.AsSpan().Contains(nameHash);
 }

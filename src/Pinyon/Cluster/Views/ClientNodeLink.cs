@@ -60,6 +60,7 @@ internal sealed class ClientNodeLink(IPeer peer, GrantedReadLease lease, NodeCon
         try
         {
             PeerReply reply = await peer.SendAsync(request, timeout, cancellationToken);
+            node.Clock.Observe(reply.Clock);
             _isResponsive = true;
             return reply;
         }

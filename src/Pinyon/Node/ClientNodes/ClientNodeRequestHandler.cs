@@ -1,8 +1,10 @@
 using Pinyon.Groups;
+using Pinyon.Invalidation;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.PubSub;
 using Pinyon.Reports;
+using Pinyon.Views;
 
 namespace Pinyon.ClientNodes;
 
@@ -17,6 +19,8 @@ internal sealed class ClientNodeRequestHandler(
     private readonly Queue<(string Sender, ulong Clock)> _recentMessages = [];
 
     public required MemberReporter Reporter { get; init; }
+
+    public required ViewPublisher Views { get; init; }
 
     /// <summary>The budget of large replies.</summary>
     public required MemoryBudget Budget { get; init; }
@@ -40,6 +44,10 @@ internal sealed class ClientNodeRequestHandler(
                 break;
             case PeerOperation.AnnounceRemoval:
                 isConfirmed = group?.NearCache?.Removals.TryAnnounce(request.Items[0]) ?? true;
+                break;
+            case PeerOperation.PrepareRemoval or PeerOperation.CommitRemoval:
+                PeerStatus status = await TagRemovalParticipant.HandleAsync(request, groups.Find, Views, node);
+                isConfirmed = status is PeerStatus.Ok;
                 break;
             case PeerOperation.Clear or PeerOperation.RemoveTag or PeerOperation.RemovePrefix:
                 group?.Invalidator.Apply(request.Operation, request.Items[0], notAfter: ulong.MaxValue);

@@ -141,6 +141,8 @@ internal sealed class PeerRequestHandler(
             PeerOperation.ConfirmReplicas => new(await Confirmer.HandleAsync(request.Group)),
             PeerOperation.GetTopology => new(views.Clients.HandleHeartbeat(client, request)),
             PeerOperation.UpdateTopology => new(new PeerResult(PeerStatus.Ok)), // Only clients need it.
+            PeerOperation.PrepareRemoval or PeerOperation.CommitRemoval =>
+                new(new PeerResult(await TagRemovalParticipant.HandleAsync(request, groups.FindOrCreate, views, node))),
             _ when group is null => new(HandleUnknownGroup(view, request)),
             PeerOperation.Invalidate or PeerOperation.InvalidateSlots => new(InvalidateNearCache(group, request)),
             PeerOperation.AnnounceRemoval =>
