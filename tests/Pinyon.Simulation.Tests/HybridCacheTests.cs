@@ -28,6 +28,22 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
         hits.ShouldBeGreaterThan(operations / 10);
     }
 
+    // A removal returns a message delay before its last round arrives, so faults and readers often fall in between.
+    [Theory]
+    [Trait("Tier", "integration")]
+    [InlineData("hybrid-copies")]
+    [InlineData("hybrid-replicas")]
+    [InlineData("clients-hybrid")]
+    public void Nested_entries_are_not_stale_after_a_tag_removal_has_returned(string kind)
+    {
+        foreach (int seed in Enumerable.Range(1, Tier.Size(usual: 4, full: 60)))
+        {
+            Scenario scenario = Worlds.Of(seed, kind) with { HasNestedEntries = true, MoreGets = 0.8 };
+
+            Simulation.Run(scenario, seed).ShouldContain(operation => operation.Kind == OperationKind.Delete);
+        }
+    }
+
     [Fact]
     public void Each_key_is_loaded_once_when_there_are_no_faults_or_writes()
     {

@@ -117,6 +117,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     private sealed class Peer(SimulatedProcess process, Member to, IPeer inner) : IPeer
     {
+        public int Version => inner.Version;
+
         public TimeSpan? TimeUntilUnresponsive => inner.TimeUntilUnresponsive;
 
         public ValueTask<PeerReply> SendAsync(
