@@ -21,7 +21,10 @@ internal sealed class PageRequest(OutputCacheContext context, ulong startVersion
 
     public ulong StartVersion => startVersion;
 
-    /// <summary>The request's position in the order of arrival, or 0 if its key has no mark.</summary>
+    /// <summary>Whether <see cref="MarkKey"/> was called.</summary>
+    public bool IsMarked => _mark is not null;
+
+    /// <summary>The position of a marked request in the order of arrival.</summary>
     public long Number { get; private set; }
 
     /// <summary>The rule for the pages that the request reads, or null if the application tracks nothing.</summary>
@@ -32,9 +35,6 @@ internal sealed class PageRequest(OutputCacheContext context, ulong startVersion
 
     /// <summary>The combination of all <see cref="Reads"/>, once the response is complete.</summary>
     public Dependency Inherited { get; set; } = Dependency.None;
-
-    /// <summary>Whether one of the response's tags is known to have been removed while it rendered.</summary>
-    public bool IsOutdated { get; set; }
 
     /// <summary>The rendering through which other requests wait for this one, if there is one.</summary>
     public PageFlightTable.Flight? Flight { get; set; }

@@ -84,10 +84,10 @@ internal sealed class PageTrackingPolicy(L2Cache l2, IServiceProvider services, 
         if (page.Inherited.Notice is { } notice) _notices.Report(context.HttpContext.Request.Path, notice);
         long now = l2.EntryTime.Now;
         bool isExpired = page.Inherited.ExpiresAt <= now || _freshness?.Allows(page.Inherited.Reads, now) is false;
-        page.IsOutdated = IsRemoved(page, context.Tags);
 
-        // Without a flight, the middleware may share the response with requests that arrived after the removal.
-        if (isExpired || page is { IsOutdated: true, Flight: null }) context.AllowCacheStorage = false;
+        // The middleware would share an unmarked response with the requests that arrived after its removal.
+        bool isUnshareable = !page.IsMarked && IsRemoved(page, context.Tags);
+        if (isExpired || isUnshareable) context.AllowCacheStorage = false;
         return default;
     }
 
@@ -96,8 +96,8 @@ internal sealed class PageTrackingPolicy(L2Cache l2, IServiceProvider services, 
         context.Features.Get<IHttpResponseFeature>()?.GetType() != typeof(HttpResponseFeature);
 
     private bool IsRemoved(PageRequest page, IEnumerable<string> tags) =>
-        page.StartVersion <= l2.Watermarks.Highest
-        && l2.Watermarks.IsCleared(page.StartVersion, key: [], TagList.Encode(page.GetTags(tags)));
+        l2.Watermarks.MayBeSuperseded(page.StartVersion)
+        && l2.Watermarks.IsSuperseded(page.StartVersion, key: default, TagList.Encode(page.GetTags(tags)));
 
     /// <summary>The policy that turns tracking off for an endpoint.</summary>
     internal sealed class OptOut : IOutputCachePolicy

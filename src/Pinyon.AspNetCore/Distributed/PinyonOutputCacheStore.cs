@@ -76,7 +76,9 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
     public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        await group.Api.Removals.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+        tag = KeyNormalizer.ToTag(tag);
+        if (await group.Api.Removals.TryRemoveAtOnceAsync([tag], others: [], cancellationToken)) return;
+        await group.Api.Removals.RemoveByTagAsync(tag, cancellationToken);
     }
 
     private static ReadOnlySequence<byte> Prepend(TableReads reads, in ReadOnlySequence<byte> response)
@@ -141,8 +143,6 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
         PageRequest? request,
         CancellationToken cancellationToken)
     {
-        if (request is { IsOutdated: true }) return default;
-
         long now = group.Api.L2.EntryTime.Now;
         long remaining = (request?.Inherited.ExpiresAt ?? long.MaxValue) - now;
         var entry = new CacheValue
