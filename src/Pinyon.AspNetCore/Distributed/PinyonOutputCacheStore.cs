@@ -157,7 +157,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
             value = Prepend(reads.Shift(-(now + timeToLive)), value);
         }
 
-        CacheKey cacheKey = _reader.ToCacheKey(key);
+        var cacheKey = _reader.ToCacheKey(key);
         return GroupBuffers.WriteAsync(group, cacheKey, value, entry, request?.StartVersion, cancellationToken);
     }
 }

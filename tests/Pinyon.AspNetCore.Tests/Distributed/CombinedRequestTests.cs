@@ -107,6 +107,22 @@ public sealed class CombinedRequestTests
         });
 
     [Fact]
+    public void A_request_that_passes_the_middleware_again_does_not_wait_for_itself() =>
+        VirtualCluster.Run(1, Add, async cluster =>
+        {
+            _statusCode = StatusCodes.Status404NotFound;
+            RequestDelegate app = Build(cluster, cluster.Nodes[0]);
+
+            int edition = await GetAsync(async context =>
+            {
+                await app(context);
+                await app(context);
+            });
+
+            edition.ShouldBe(2);
+        });
+
+    [Fact]
     public void Requests_do_not_wait_if_their_policy_turns_locking_off() => VirtualCluster.Run(
         nodes: 1,
         pinyon => pinyon.AddOutputCache().Services

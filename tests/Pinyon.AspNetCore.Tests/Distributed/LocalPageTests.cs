@@ -64,6 +64,19 @@ public sealed class LocalPageTests
     });
 
     [Fact]
+    public void No_copy_is_served_while_an_eviction_waits_for_its_replay() =>
+        VirtualCluster.Run(3, Add, async cluster =>
+        {
+            VirtualNode reader = cluster.Nodes[0];
+            string[] keys = await StoreAndReadAsync(cluster, reader);
+
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+                reader.Get<IOutputCacheStore>().EvictByTagAsync("tag", new CancellationToken(true)).AsTask());
+
+            (await Task.WhenAll(keys.Select(key => GetAsync(reader, key)))).ShouldAllBe(page => page == null);
+        });
+
+    [Fact]
     public void A_caller_can_change_the_array_that_it_has_received() => VirtualCluster.Run(3, Add, async cluster =>
     {
         foreach (string key in await StoreAndReadAsync(cluster, cluster.Nodes[0], length: 1))
