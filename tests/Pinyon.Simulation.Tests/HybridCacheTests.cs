@@ -28,6 +28,27 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
         hits.ShouldBeGreaterThan(operations / 10);
     }
 
+    [Fact]
+    public void A_nested_entry_that_is_loaded_during_a_tag_removal_is_not_stale()
+    {
+        Scenario scenario = Calm with
+        {
+            Factories = new Origin { Slowest = TimeSpan.FromMilliseconds(1) },
+            HasNestedEntries = true,
+            Nodes = 4,
+            Clients = 12,
+            Keys = 6,
+            MoreGets = 0.95,
+            Operations = 60,
+            MaxPause = TimeSpan.FromMilliseconds(20),
+            MaxMessageDelay = TimeSpan.FromMilliseconds(20),
+            HasFewSlowMessages = true,
+        };
+
+        Seeds.Fewer.SelectMany(seed => Simulation.Run(scenario, seed))
+            .ShouldContain(operation => operation.Kind == OperationKind.Delete);
+    }
+
     // A removal returns a message delay before its last round arrives, so faults and readers often fall in between.
     [Theory]
     [Trait("Tier", "integration")]

@@ -172,13 +172,17 @@ public sealed class OneRoundRemovalTests
     {
         CacheKey moving = ChangingCluster.KeyOf(("abc", 'b'), ("abcd", 'd'));
         await cluster.SetAsync('a', moving, "old");
-        DelayCommits(cluster, 600_000);
+        DelayCommits(cluster, 2500);
         (await RemoveAsync(cluster, 'a', "tag")).ShouldBeTrue();
 
         cluster.Start("d", "abcd");
         await cluster.ChangeAsync("abcd");
+        await cluster.PassAsync(500);
 
+        cluster['d'].Views.Current.IsServing(moving.Slot).ShouldBeTrue();
         (await cluster.GetAsync('d', moving)).ShouldBeNull();
+        await cluster.PassAsync(2200);
+        cluster.On('d').Api.L2.Watermarks.ToArray().ShouldBe(cluster.On('a').Api.L2.Watermarks.ToArray());
     });
 
     [Theory]

@@ -199,6 +199,16 @@ internal sealed class InvalidationWatermarks
         }
     }
 
+    /// <summary>Hides the entries of a prepared removal whose version is at most <paramref name="version"/>.</summary>
+    public void RaisePrepared(PreparedRemoval removal, ulong version)
+    {
+        lock (_lock)
+        {
+            removal.Watermark = version;
+            RaiseHighestLocked(version);
+        }
+    }
+
     /// <summary>
     /// Invalidates all entries whose key starts with <paramref name="prefix"/> and whose version is at most
     /// <paramref name="version"/>.
@@ -345,8 +355,7 @@ internal sealed class InvalidationWatermarks
     /// clear, removal by tag or prefix, or expiration of all entries (<see cref="Expired"/>) applies to it.
     /// </summary>
     /// <remarks>
-    /// Forgotten prefixes do not matter, because the removal of a prefix ends the loads of its keys at once. The
-    /// prepared removals are read first, because each raises its watermark before it ends.
+    /// Forgotten prefixes do not matter, because the removal of a prefix ends the loads of its keys at once.
     /// </remarks>
     public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
         Prepared.Affects(tags)
@@ -355,6 +364,9 @@ internal sealed class InvalidationWatermarks
     private bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
     {
         if (tags.IsEmpty) return false;
+
+        // Read the prepared removals first, because each raises its final watermark before it ends.
+        if (Prepared.Hides(version, tags)) return true;
         foreach (ulong tag in new TagHashEnumerator(tags))
         {
             if (tag == TagList.AnyHash && version <= Volatile.Read(ref _anyTag)) return true;

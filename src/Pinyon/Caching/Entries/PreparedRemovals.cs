@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Values;
+using Pinyon.Views;
 
 namespace Pinyon.Entries;
 
@@ -17,16 +18,29 @@ internal sealed class PreparedRemovals
 
     public PreparedRemoval[] All => _removals;
 
-    /// <summary>Returns whether any of the removals applies to an entry.</summary>
+    /// <summary>Returns whether any of the removals may apply to an entry, depending on its final watermark.</summary>
     /// <param name="tags">The entry's tags in <see cref="TagList"/> format, or an empty span.</param>
-    public bool Affects(ReadOnlySpan<byte> tags)
+    public bool Affects(ReadOnlySpan<byte> tags) => Hides(version: 0, tags);
+
+    /// <summary>Returns whether an entry is at or below this node's own watermark for one of the removals.</summary>
+    public bool Hides(ulong version, ReadOnlySpan<byte> tags)
     {
         foreach (PreparedRemoval removal in _removals)
         {
-            if (removal.Affects(tags)) return true;
+            if (version <= removal.Watermark && removal.Affects(tags)) return true;
         }
 
         return false;
+    }
+
+    public PreparedRemoval? Find(ulong id)
+    {
+        foreach (PreparedRemoval removal in _removals)
+        {
+            if (removal.Id == id) return removal;
+        }
+
+        return null;
     }
 
     /// <summary>Adds a removal, unless it is a repetition.</summary>
@@ -35,7 +49,7 @@ internal sealed class PreparedRemovals
     {
         lock (_lock)
         {
-            if (IndexOf(removal.Id) < 0) _removals = [.. _removals, removal];
+            if (Find(removal.Id) is null) _removals = [.. _removals, removal];
             return !Interlocked.Exchange(ref _isWatched, true);
         }
     }
@@ -48,11 +62,11 @@ internal sealed class PreparedRemovals
         if (IsEmpty) return;
         lock (_lock)
         {
-            int index = IndexOf(id);
-            if (index < 0) return;
+            if (Find(id) is not { } removal) return;
 
-            if (_removals[index].Waiters is { } waiters) tasks.Defer(waiters.SetResult);
+            int index = Array.IndexOf(_removals, removal);
             _removals = [.. _removals.AsSpan(0, index), .. _removals.AsSpan(index + 1)];
+            if (removal.Waiters is { } waiters) tasks.Defer(waiters.SetResult);
         }
     }
 
@@ -66,15 +80,14 @@ internal sealed class PreparedRemovals
     {
         lock (_lock) return _isWatched = !IsEmpty;
     }
-
-    private int IndexOf(ulong id) => Array.FindIndex(_removals, removal => removal.Id == id);
 }
 
 /// <summary>One of the <see cref="PreparedRemovals"/>.</summary>
 /// <param name="tag">The first tag.</param>
 /// <param name="step">The detail of the request that has prepared the removal.</param>
+/// <param name="view">The cluster view at that request.</param>
 /// <param name="preparedAt">The time of that request, in monotonic milliseconds.</param>
-internal sealed class PreparedRemoval(CacheKey tag, RemovalStep step, long preparedAt)
+internal sealed class PreparedRemoval(CacheKey tag, RemovalStep step, ClusterView view, long preparedAt)
 {
     /// <summary>
     /// The time after its preparation until which requests wait for a removal, in milliseconds. It normally ends within
@@ -90,6 +103,19 @@ internal sealed class PreparedRemoval(CacheKey tag, RemovalStep step, long prepa
 
     public ulong[] FurtherTags => step.FurtherTags;
 
+    public ClusterView View => view;
+
+    /// <summary>The version up to which this node hides the entries, or 0 if it does not hide them yet.</summary>
+    /// <remarks>
+    /// Members do not exchange it. One that learned it before its own preparation would take it for a missed removal,
+    /// and would invalidate all copies of its entries.
+    /// </remarks>
+    public ulong Watermark
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>The end of <see cref="MaxWait"/>, in monotonic milliseconds.</summary>
     public long AwaitedUntil => preparedAt + MaxWait;
 
@@ -99,7 +125,7 @@ internal sealed class PreparedRemoval(CacheKey tag, RemovalStep step, long prepa
     /// <summary>The number of periodic checks that have found the removal. It does not grow during a freeze.</summary>
     public int Checks { get; set; }
 
-    /// <inheritdoc cref="PreparedRemovals.Affects"/>
+    /// <summary>Returns whether an entry has one of the removed tags.</summary>
     public bool Affects(ReadOnlySpan<byte> tags)
     {
         foreach (ulong hash in new TagHashEnumerator(tags))

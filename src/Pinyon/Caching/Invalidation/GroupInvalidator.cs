@@ -137,6 +137,22 @@ internal sealed class GroupInvalidator(
         }
     }
 
+    /// <summary>Hides the current entries of a prepared removal, unless a write deadline has passed.</summary>
+    public bool TryHide(PreparedRemoval removal, ulong notAfter)
+    {
+        KeyLocks.Enter(KeyLockTable.AllStripes);
+        try
+        {
+            ulong version = node.Clock.Next();
+            if (version <= notAfter) watermarks.RaisePrepared(removal, version);
+            return version <= notAfter;
+        }
+        finally
+        {
+            KeyLocks.Exit(KeyLockTable.AllStripes);
+        }
+    }
+
     private PeerResult ApplyLocked(PeerOperation operation, in PeerItem item, ulong notAfter)
     {
         PeerResult result = RaiseWatermark(operation, item, notAfter);

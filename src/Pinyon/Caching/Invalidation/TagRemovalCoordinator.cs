@@ -26,12 +26,12 @@ internal sealed class TagRemovalCoordinator(
     // This is a two-phase commit that cannot abort, so the caller needs only the first phase:
     //
     //   sender                                  every member
-    //   prepare ─────────────────────────────►  stops serving its copies, and raises its watermark to its own clock
+    //   prepare ─────────────────────────────►  stops serving its copies, and hides the entries up to its own clock
     //           ◄───────────────── its clock    from now on, requests for entries with those tags wait
     //   the caller returns
     //   commit, with the highest clock ──────►  raises its watermark to that, and lets the requests continue
     //
-    // A member's own watermark hides all entries that it has. The requests must still wait for the highest one:
+    // A member's own clock covers all entries that it has. The requests must still wait for the highest one:
     //
     // * A write could otherwise get a version below it, and be removed although it followed the removal.
     // * A factory can begin at a prepared member, and read an old entry at one that is not prepared yet. Its own version
@@ -50,7 +50,7 @@ internal sealed class TagRemovalCoordinator(
     {
         bool fitsOneRequest = tags.Length is > 0 and <= TagRemovalBatcher.MaxBatchTags
             && furtherGroups.Length <= RemovalStep.MaxFurtherGroups;
-        if (!fitsOneRequest || !IsHealthy()) return false;
+        if (!fitsOneRequest) return false;
 
         CacheKey[] keys = Array.ConvertAll(tags, static tag => ItemMapper.ToTagItem(tag).Key);
         if (Array.Exists(keys, static key => RemovalAnnouncer.ConcernsAllEntries(PeerOperation.RemoveTag, key)))
@@ -74,22 +74,22 @@ internal sealed class TagRemovalCoordinator(
     private static bool CanPrepare(MemberLink link) =>
         link.State is LinkState.Open && link.Understands(RemovalStep.ProtocolVersion);
 
-    private bool IsHealthy() => views.LocalState.StartGate.IsOpen
-        && !(node.IsClient && views.Current.Links.IsEmpty)
-        && views.Current.Links.All(CanPrepare)
+    private bool IsHealthy(IReadOnlyList<MemberLink> links) => views.LocalState.StartGate.IsOpen
+        && !(node.IsClient && links.Count == 0)
+        && links.All(CanPrepare)
         && !broadcaster.FindUnlistedOwners().Any();
 
     private async Task<bool> TryRunAsync(CacheKey tag, ulong[] furtherTags, LocalGroup[] groups, string[] furtherGroups)
     {
         MemoryBudget permits = group.Invalidator.BroadcastPermits;
-        if (!IsHealthy() || !permits.TryReserve(1)) return false;
+        IReadOnlyList<MemberLink> links = views.CurrentAndDepartingLinks;
+        if (!IsHealthy(links) || !permits.TryReserve(1)) return false;
 
         ulong now = node.Clock.Next();
         var step = new RemovalStep(now ^ StableHash.OfName(views.Current.Self.Name), furtherTags, furtherGroups);
         var header = new PeerHeader(views.Current.RingChecksum, now, IsRedirected: false, NotAfter: ulong.MaxValue);
         var request = new PeerRequest(PeerOperation.PrepareRemoval, group.Name, header, [new(tag) { Detail = step }]);
         var participant = new TagRemovalParticipant(groups, views, node);
-        IReadOnlyList<MemberLink> links = views.CurrentAndDepartingLinks;
         long startedAt = node.Time.Now;
         bool isPrepared;
         Task commit;
@@ -106,8 +106,8 @@ internal sealed class TagRemovalCoordinator(
         if (isPrepared && node.Time.Now - startedAt > PreparedRemoval.MaxWait / 2) await commit;
         return isPrepared;
 
-        // A member that misses this request repeats the removal, and one that has just joined knows the watermarks of
-        // the members that it has connected to. Every reply has advanced this node's clock to its sender's.
+        // Every reply has advanced this node's clock to its sender's. A member that misses the commit repeats the
+        // removal.
         async Task CommitAsync()
         {
             try
@@ -120,7 +120,7 @@ internal sealed class TagRemovalCoordinator(
                     Items = [new(tag) { Detail = step with { Watermark = watermark } }],
                 };
                 participant.Commit(final);
-                await Task.WhenAll(links.Union(views.Current.Links)
+                await Task.WhenAll(links
                     .Where(static link => link.Understands(RemovalStep.ProtocolVersion))
                     .Select(link => link.TrySendAsync(final, views.OldViewTimeout)));
             }
@@ -134,15 +134,11 @@ internal sealed class TagRemovalCoordinator(
     private async Task<bool> PrepareAsync(
         TagRemovalParticipant participant, IReadOnlyList<MemberLink> links, PeerRequest request)
     {
-        // Begin with this node, so that a removal that it refuses costs no requests.
-        if (!links.All(CanPrepare)) return false;
-        Task<PeerStatus> local = participant.PrepareAsync(request).AsTask();
-        if (local.IsCompleted && await local is not PeerStatus.Ok) return false;
-
+        Task<bool> local = participant.PrepareAsync(request).AsTask();
         Deadline deadline = broadcaster.StartRound(request, views.OldViewTimeout);
         ItemOutcome?[] outcomes = await new RemovalAnnouncer(group, views, node).WhenAllAsync(
             links, link => broadcaster.SendAsync(link, request, deadline, node.Tasks.Stopping).AsTask());
-        return await local is PeerStatus.Ok
+        return await local
             && Array.TrueForAll(outcomes, static each => each is { Error: null, Result.Status: PeerStatus.Ok })
             && views.Current.RingChecksum == request.Header.RingChecksum;
     }

@@ -25,7 +25,7 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
     /// <param name="findGroup">Returns the group with a name, or null if this node cannot store it.</param>
     /// <param name="views">The source of the current cluster view.</param>
     /// <param name="node">The node's shared clocks and tasks.</param>
-    public static ValueTask<PeerStatus> HandleAsync(
+    public static async ValueTask<PeerStatus> HandleAsync(
         PeerRequest request, Func<string, LocalGroup?> findGroup, ViewPublisher views, NodeContext node)
     {
         string[] names = [request.Group, .. GetStep(request).FurtherGroups];
@@ -34,72 +34,84 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
         if (request.Operation is PeerOperation.CommitRemoval)
         {
             participant.Commit(request);
-            return new(PeerStatus.Ok);
+            return PeerStatus.Ok;
         }
 
-        // With another member list, the sender may not know all members.
-        bool agrees = groups.Length == names.Length && request.Header.RingChecksum == views.Current.RingChecksum;
-        return agrees || node.IsClient ? participant.PrepareAsync(request) : new(PeerStatus.NotFound);
+        bool hasAllGroups = node.IsClient || groups.Length == names.Length;
+        return await participant.PrepareAsync(request) && hasAllGroups ? PeerStatus.Ok : PeerStatus.NotFound;
     }
 
-    /// <inheritdoc cref="PeerOperation.PrepareRemoval"/>
-    public async ValueTask<PeerStatus> PrepareAsync(PeerRequest request)
+    /// <summary>Prepares a removal as far as possible, and returns whether this node confirms it.</summary>
+    public async ValueTask<bool> PrepareAsync(PeerRequest request)
     {
-        if (node.Clock.Now > request.Header.NotAfter || !CanInformAllHolders()) return PeerStatus.NotFound;
+        if (node.Clock.Now > request.Header.NotAfter) return false;
 
-        // 1. Stop serving the copies on this node and on its clients, and let requests wait.
+        // 1. Stop serving this node's copies, and let requests wait.
+        ClusterView view = views.Current;
         RemovalStep step = GetStep(request);
         CacheKey tag = request.Items[0].Key;
         var upcoming = new UpcomingRemoval(step.Id, IsPrefix: false) { FurtherTags = step.FurtherTags };
         foreach (LocalGroup group in groups)
         {
-            if (group.Invalidator.Announce(new(tag) { Detail = upcoming }) is not PeerStatus.Ok)
-            {
-                return PeerStatus.NotFound;
-            }
-
-            if (group.Watermarks.Prepared.Add(new PreparedRemoval(tag, step, node.Time.Now))) StartWatch(group);
+            if (group.Invalidator.Announce(new(tag) { Detail = upcoming }) is not PeerStatus.Ok) return false;
+            if (group.Watermarks.Prepared.Add(new PreparedRemoval(tag, step, view, node.Time.Now))) StartWatch(group);
         }
 
-        ulong preparedAt = node.Clock.Next();
+        // 2. Make sure that every other holder of a copy does the same. With another member list, the sender may not
+        //    know all members.
+        bool knowsAll = node.IsClient || (request.Header.RingChecksum == view.RingChecksum && !view.States.IsCutOff);
+        if (!views.Clients.Links.All(static client => !client.HasLocalCache || Understands(client))) return false;
+        var announcement = RemovalAnnouncement.ToAllMembers(step.Id, node.Clock.Next());
         await views.Clients.NotifyCachesAsync(request);
-        var announcement = RemovalAnnouncement.ToAllMembers(step.Id, preparedAt);
-        if (views.ReadLeases.GetUninformedHolders(announcement).Length > 0) return PeerStatus.NotFound;
+        if (!knowsAll || views.ReadLeases.GetUninformedHolders(announcement).Length > 0) return false;
 
-        // 2. Hide the entries.
-        var item = new PeerItem(tag) { Detail = new InvalidationRound { FurtherTags = step.FurtherTags } };
+        // 3. Hide the entries.
         foreach (LocalGroup group in groups)
         {
-            PeerResult result = group.Invalidator.Apply(PeerOperation.RemoveTag, item, request.Header.NotAfter);
-            if (result.Status is not PeerStatus.Stored) return PeerStatus.NotFound;
+            PreparedRemoval? removal = group.Watermarks.Prepared.Find(step.Id);
+            if (removal is null || !group.Invalidator.TryHide(removal, request.Header.NotAfter)) return false;
         }
 
-        return PeerStatus.Ok;
+        return true;
     }
 
-    /// <inheritdoc cref="PeerOperation.CommitRemoval"/>
+    /// <summary>Raises the final watermark, and passes it on to the nodes that the sender may not know.</summary>
     public void Commit(PeerRequest request)
     {
         RemovalStep step = GetStep(request);
-        var round = new InvalidationRound(step.Watermark)
-        {
-            FurtherTags = step.FurtherTags,
-            Announcement = RemovalAnnouncement.ToAllMembers(step.Id, step.Watermark),
-        };
+        var round = new InvalidationRound(step.Watermark, RelayMode.Never) { FurtherTags = step.FurtherTags };
         var item = new PeerItem(request.Items[0].Key) { Detail = round };
-        foreach (LocalGroup group in groups) group.Invalidator.Apply(PeerOperation.RemoveTag, item, ulong.MaxValue);
+        foreach (LocalGroup group in groups)
+        {
+            ClusterView? before = group.Watermarks.Prepared.Find(step.Id)?.View;
+            Complete(group, step.Id, item);
+            if (before is null || before.RingChecksum == views.Current.RingChecksum || node.IsClient) continue;
+
+            // A member that has joined meanwhile has received none of the hidden entries, but lacks their watermark.
+            PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
+            var secondRound = new PeerRequest(PeerOperation.RemoveTag, group.Name, header, [item]);
+            foreach (MemberLink link in views.Current.Links.Except(before.Links))
+            {
+                node.Tasks.Observe(link.TrySendAsync(secondRound, views.OldViewTimeout));
+            }
+        }
+
         foreach (ClientNodeLink client in views.Clients.Links)
         {
             if (client.HasLocalCache && Understands(client)) node.Tasks.Observe(client.NotifyAsync(request));
         }
     }
 
+    private static void Complete(LocalGroup group, ulong id, PeerItem item)
+    {
+        var round = InvalidationRound.Of(item);
+        round = round with { Announcement = RemovalAnnouncement.ToAllMembers(id, round.Watermark) };
+        group.Invalidator.Apply(PeerOperation.RemoveTag, item with { Detail = round }, notAfter: ulong.MaxValue);
+    }
+
     private static RemovalStep GetStep(PeerRequest request) => (RemovalStep)request.Items[0].Detail!;
 
     private static bool Understands(ClientNodeLink client) => client.Peer.Understands(RemovalStep.ProtocolVersion);
-
-    private bool CanInformAllHolders() => !views.Current.States.IsCutOff
-        && views.Clients.Links.All(static client => !client.HasLocalCache || Understands(client));
 
     private void StartWatch(LocalGroup group) => node.Tasks.RunWithoutContext(() => WatchAsync(group));
 
@@ -129,10 +141,10 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
             {
                 // The members that were not reached are about to repeat the removal themselves.
             }
-            finally
-            {
-                prepared.Complete(removal.Id, node.Tasks);
-            }
+
+            if (prepared.Find(removal.Id) is null) return;
+            var round = new InvalidationRound(node.Clock.Next()) { FurtherTags = removal.FurtherTags };
+            Complete(group, removal.Id, new PeerItem(removal.Tag) { Detail = round });
         }
     }
 }
