@@ -55,6 +55,7 @@ internal sealed partial class ChangeInvalidator(
 
     [LoggerMessage(800, LogLevel.Warning,
         "A database change was committed, but the cache could not remove its entries. Other instances can serve them "
-        + "until this instance has replayed the removal. Check that the cluster's members are reachable.")]
+        + "until this instance has replayed the removal, or for MaxStaleness. Check that the cluster's members are "
+        + "reachable.")]
     private static partial void LogFailure(ILogger logger, Exception exception);
 }

@@ -7,7 +7,7 @@ using Pinyon.Values;
 
 namespace Pinyon.Tests.Invalidation;
 
-/// <summary>Checks the tag removals that return after their first round, while their commits are late or lost.</summary>
+/// <summary>Checks the tag removals that return after one round, while their commits are late or lost.</summary>
 public sealed class OneRoundRemovalTests
 {
     private const string Pages = "pages";
@@ -226,6 +226,7 @@ public sealed class OneRoundRemovalTests
 
         results.ShouldAllBe(isRemoved => isRemoved);
         prepares.ShouldBe(2);
+        await cluster.PassAsync(10);
         cluster.On('c').Statistics.TagWatermarks.ShouldBe(60);
     });
 

@@ -34,15 +34,15 @@ internal sealed class TagRemovalCoordinator(
     // A member's own clock covers all entries that it has. The requests must still wait for the highest one:
     //
     // * A write could otherwise get a version below it, and be removed although it followed the removal.
-    // * A factory can begin at a prepared member, and read an old entry at one that is not prepared yet. Its own version
-    //   is then above the first member's clock, but below the second one's.
+    // * A factory can begin at a prepared member, and read an old entry at one that is not prepared yet. Its own
+    //   version is then above the first member's clock, but below the second one's.
     // * A reader could otherwise miss the entry at its owner, and later find a copy on a member that is not prepared.
     //
     // The second point holds across groups too, so a page and the entries from which it was built are removed together.
 
     private readonly ConcurrentDictionary<string, TagRemovalBatcher> _batchersByGroups = new(StringComparer.Ordinal);
 
-    /// <summary>Removes the entries that have any of the tags, if all members are up and have one member list.</summary>
+    /// <summary>Removes the entries that have any of the tags, if all members are up and agree.</summary>
     /// <param name="tags">The tags.</param>
     /// <param name="furtherGroups">The other groups of this node from which the tags are removed.</param>
     /// <returns>False if the removal may be incomplete. The caller must then use a <see cref="Broadcaster"/>.</returns>
