@@ -20,6 +20,10 @@ namespace Pinyon;
 /// </summary>
 public static class PinyonEndpointRouteBuilderExtensions
 {
+    private const string MetricsRefusal =
+        "The metrics show the names of groups and members. Except on localhost in Development, call "
+        + "RequireAuthorization() or AllowAnonymous() on the result of MapPinyonMetrics().";
+
     private static readonly string[] ReadMethods = [HttpMethods.Get, HttpMethods.Head];
 
     /// <summary>
@@ -69,8 +73,10 @@ public static class PinyonEndpointRouteBuilderExtensions
     /// <param name="pattern">The path of the endpoint.</param>
     /// <returns>A builder for adding conventions to the endpoint.</returns>
     /// <remarks>
-    /// Request durations are measured only after the first scrape. An application that uses OpenTelemetry can add the
-    /// meter <c>Pinyon</c> there instead, and gets the same metric names.
+    /// The endpoint responds with 403 until you call <c>RequireAuthorization</c> or <c>AllowAnonymous</c> on the
+    /// result, except to clients on the same machine in the Development environment. Request durations are measured
+    /// only after the first scrape. An application that uses OpenTelemetry can add the meter <c>Pinyon</c> there
+    /// instead, and gets the same metric names.
     /// </remarks>
     public static IEndpointConventionBuilder MapPinyonMetrics(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/metrics")
@@ -81,7 +87,8 @@ public static class PinyonEndpointRouteBuilderExtensions
             services.GetRequiredService<IMeterFactory>(),
             services.GetTimeProvider(),
             services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped);
-        return endpoints.MapMethods(pattern, ReadMethods, endpoint.HandleAsync);
+        return endpoints.MapMethods(
+            pattern, ReadMethods, DashboardAccess.RequireAccess(endpoint.HandleAsync, MetricsRefusal));
     }
 
     /// <summary>

@@ -7,12 +7,12 @@ using Microsoft.Extensions.Hosting;
 namespace Pinyon.AspNetCore.Dashboard;
 
 /// <summary>
-/// Access control for a dashboard that is hosted in an application. The dashboard is closed by default because an
+/// Access control for the dashboard and the metrics that an application hosts. Both are closed by default because an
 /// application's port is often public.
 /// </summary>
 internal static class DashboardAccess
 {
-    private const string AccessNotConfiguredMessage =
+    private const string DashboardRefusal =
         "The dashboard shows cache keys. Except on localhost in Development, call "
         + "RequireAuthorization() or AllowAnonymous() on the result of MapPinyonDashboard().";
 
@@ -24,10 +24,12 @@ internal static class DashboardAccess
     /// anonymous access for the endpoint. Direct requests from the local machine in the Development environment are
     /// always allowed.
     /// </summary>
-    public static RequestDelegate RequireAccess(RequestDelegate handler) => context =>
-        HasAccessRule(context) || IsLocalDevelopmentRequest(context)
+    /// <param name="handler">The handler of the permitted requests.</param>
+    /// <param name="refusal">The text of the response to any other request.</param>
+    public static RequestDelegate RequireAccess(RequestDelegate handler, string refusal = DashboardRefusal) =>
+        context => HasAccessRule(context) || IsLocalDevelopmentRequest(context)
             ? handler(context)
-            : DashboardApi.WriteErrorAsync(context, StatusCodes.Status403Forbidden, AccessNotConfiguredMessage);
+            : DashboardApi.WriteErrorAsync(context, StatusCodes.Status403Forbidden, refusal);
 
     /// <summary>
     /// Wraps a handler of the dashboard's API like <see cref="RequireAccess"/>, and also responds with 403 to requests

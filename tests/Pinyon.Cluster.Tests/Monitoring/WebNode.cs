@@ -18,7 +18,7 @@ internal sealed class WebNode : IAsyncDisposable
         configure?.Invoke(pinyon);
         App = builder.Build();
         App.MapPinyonHealth();
-        App.MapPinyonMetrics();
+        App.MapPinyonMetrics().AllowAnonymous();
     }
 
     public WebApplication App { get; }
