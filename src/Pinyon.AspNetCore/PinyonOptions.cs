@@ -62,8 +62,9 @@ public sealed class PinyonOptions
     /// configuration keep the name <c>users</c>. It consists of ASCII letters, digits, hyphens and underscores.
     /// </summary>
     /// <remarks>
-    /// Applications with the same value share their groups. The default, null, and the empty string both add no prefix,
-    /// but null logs a warning if an application with another name declares the same group.
+    /// Applications with the same value share their groups. The default, null, and the empty string both add no prefix.
+    /// With null, the objects and distributed cache entries of another application without a prefix are misses, and a
+    /// warning is logged if an application with another name declares the same group.
     /// </remarks>
     public string? GroupPrefix { get; set; }
 

@@ -28,7 +28,10 @@ internal sealed class GroupReference(string? nodeKey, string groupName)
         void Apply(GroupOptions group)
         {
             defaults(group);
-            group.Unset = InheritableOptions.All; // The application has not chosen these values.
+
+            // The application has not chosen these values, but an adapter relies on the protection that it asks for.
+            bool isProtected = group.EvictionScope is not EvictionScope.All;
+            group.Unset = InheritableOptions.All & ~(isProtected ? InheritableOptions.EvictionScope : 0);
         }
     }
 
@@ -43,7 +46,8 @@ internal sealed class GroupReference(string? nodeKey, string groupName)
     /// <param name="services">The application's services.</param>
     /// <param name="time">The clock from which the cache's callers compute absolute expiration dates.</param>
     /// <param name="prefix">The prefix of all keys.</param>
+    /// <param name="isShared">Whether the entries are for all applications that use the group.</param>
     public PinyonDistributedCache CreateDistributedCache(
-        IServiceProvider services, TimeProvider time, string prefix = "") =>
-        new(GetGroup(services), prefix, GetRequestTimeout(services), time);
+        IServiceProvider services, TimeProvider time, string prefix = "", bool isShared = false) =>
+        new(GetGroup(services), prefix, isShared ? null : services.GetEntryAuthor(), GetRequestTimeout(services), time);
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.Requests;
 
 namespace Pinyon.AspNetCore.Distributed;
 
@@ -11,12 +12,18 @@ namespace Pinyon.AspNetCore.Distributed;
 /// </summary>
 /// <remarks>
 /// A failed read throws instead of being reported as a miss. Otherwise the session middleware would overwrite an
-/// existing session with an empty one.
+/// existing session with an empty one. An entry's content type records a hash of its <c>author</c>, the application
+/// that wrote it, and an entry of another application is a miss. Without an author, the cache reads every entry.
 /// </remarks>
-internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix, TimeSpan timeout, TimeProvider time)
+internal sealed class PinyonDistributedCache(
+    CacheGroup group, string keyPrefix, string? author, TimeSpan timeout, TimeProvider time)
     : IBufferDistributedCache
 {
+    private const string AuthorPrefix = "app=";
+
     private readonly L2Cache _l2 = group.Api.L2;
+    private readonly string? _authorMark =
+        author is null ? null : $"{AuthorPrefix}{(uint)StableHash.OfName(author):x8}";
 
     /// <summary>Null if a near cache can serve a read, which then does not renew the entry.</summary>
     private readonly RecentReads? _reads = group.Api.Options.EnableNearCache ? null : new();
@@ -29,14 +36,17 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
         token.ThrowIfCancellationRequested();
         long startedAt = _l2.EntryTime.Now;
         CacheEntry? entry = await group.GetAsync(ToCacheKey(key), token);
-        if (entry is { } found) _reads?.Record(key, found.Flags, startedAt);
+        if (entry is not { } found || IsForeign(found)) return null;
+        _reads?.Record(key, found.Flags, startedAt);
         return GroupBuffers.ToArray(group, entry);
     }
 
     public ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
-        return GroupBuffers.ReadAsync(group, ToCacheKey(key), destination, token);
+        return GetAuthorMark(key) is null
+            ? GroupBuffers.ReadAsync(group, ToCacheKey(key), destination, token)
+            : CopyOwnAsync(ToCacheKey(key), destination, token);
     }
 
     public Task SetAsync(
@@ -53,7 +63,7 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
         CancellationToken token = default)
     {
         CacheKey cacheKey = ToCacheKey(key);
-        CacheValue expiration = ToExpiration(options);
+        CacheValue expiration = ToExpiration(options) with { ContentType = GetAuthorMark(key) };
 
         // The new entry can have a smaller margin than the one that was read.
         _reads?.TryTake(key, now: 0);
@@ -87,8 +97,9 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
         ArgumentNullException.ThrowIfNull(destination);
         CacheEntry? entry =
             BlockingCall.Run(token => group.GetAsync(ToCacheKey(key), token).AsTask(), BlockingTimeout);
-        if (entry is { } found) destination.Write(found.Bytes.Span);
-        return entry is not null;
+        if (entry is not { } found || IsForeign(found)) return false;
+        destination.Write(found.Bytes.Span);
+        return true;
     }
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options)
@@ -103,6 +114,26 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
     public void Refresh(string key) => BlockingCall.Run(token => RefreshAsync(key, token), BlockingTimeout);
 
     public void Remove(string key) => BlockingCall.Run(token => RemoveAsync(key, token), BlockingTimeout);
+
+    // A session's key is a random GUID, which no other application uses by accident. Without a mark, the session
+    // survives when its application is renamed.
+    private string? GetAuthorMark(string key) =>
+        keyPrefix.Length == 0 && Guid.TryParseExact(key, "D", out _) ? null : _authorMark;
+
+    private bool IsForeign(in CacheEntry entry) => _authorMark is not null
+        && entry.ContentType != _authorMark
+        && entry.ContentType.AsSpan().StartsWith(AuthorPrefix);
+
+    private async ValueTask<bool> CopyOwnAsync(CacheKey key, IBufferWriter<byte> destination, CancellationToken token)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        token.ThrowIfCancellationRequested();
+        if (await group.Api.OpenAsync(key, load: true, token) is not { } entry) return false;
+        if (!IsForeign(entry)) return await ValueCopier.CopyAsync(new(entry), destination, token);
+
+        if (entry.Stream is { } unread) await unread.DisposeAsync();
+        return false;
+    }
 
     private CacheKey ToCacheKey(string key)
     {

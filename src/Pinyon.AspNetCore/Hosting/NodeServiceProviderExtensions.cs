@@ -1,4 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -14,6 +16,19 @@ internal static class NodeServiceProviderExtensions
     /// <summary>Returns the application's own clock, by which entries expire.</summary>
     public static TimeProvider GetApplicationClock(this IServiceProvider services) =>
         services.GetService<TimeProvider>() ?? TimeProvider.System;
+
+    /// <summary>
+    /// Returns the name with which the application marks its entries, so that they are misses for other applications
+    /// in the same group. Returns null if the application has no name, or has chosen what to share by setting a
+    /// <see cref="PinyonOptions.GroupPrefix"/>.
+    /// </summary>
+    public static string? GetEntryAuthor(this IServiceProvider services)
+    {
+        if (services.GetService<IHostEnvironment>()?.ApplicationName is not { Length: > 0 } name) return null;
+        var options = services.GetRequiredService<IOptionsMonitor<PinyonOptions>>();
+        IEnumerable<NodeServiceKey> nodes = services.GetServices<NodeServiceKey>();
+        return nodes.All(node => options.Get(node.Value).GroupPrefix is null) ? name : null;
+    }
 
     public static PinyonNode GetPinyonNode(this IServiceProvider services, string? key) =>
         services.GetKeyedService<PinyonNode>(key) ?? throw new InvalidOperationException(key is null

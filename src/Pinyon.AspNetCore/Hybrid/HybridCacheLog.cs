@@ -82,7 +82,7 @@ internal static partial class HybridCacheLog
     [LoggerMessage(EventId = Id, Message =
         "HybridCache found a value of another type than the requested type for the key '{Key}', and treated the read "
         + "as a miss. This is expected after a release has changed the type. Otherwise, use a different key for each "
-        + "type." + Total)]
+        + "type. If another application has written the value, set GroupPrefix in both applications." + Total)]
     private static partial void TypeMismatch(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
 

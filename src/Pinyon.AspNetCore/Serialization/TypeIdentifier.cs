@@ -10,6 +10,8 @@ namespace Pinyon.AspNetCore.Serialization;
 /// and the enclosing types. Both names include type arguments. The ID depends on no assembly and on no member, so it is
 /// the same in every version of an application, with or without native AOT. The standard lists, sets and arrays share
 /// one name, and so do the standard dictionaries, because serializers write only the items of a collection.
+/// The lower hash also covers the name of an application that does not share its entries. Any reader can thus still
+/// treat such an entry like one whose type has moved to another namespace.
 /// </remarks>
 internal static class TypeIdentifier
 {
@@ -35,8 +37,8 @@ internal static class TypeIdentifier
         typeof(IImmutableDictionary<,>), typeof(ImmutableDictionary<,>),
     ];
 
-    public static uint GetId(Type type) =>
-        (Hash(GetName(type, isQualified: false)) << HashBits) | Hash(GetName(type, isQualified: true));
+    public static uint GetId(Type type, string? author = null) =>
+        (Hash(GetName(type, isQualified: false)) << HashBits) | Hash(GetName(type, isQualified: true) + author);
 
     public static bool HaveSameSimpleName(uint first, uint second) => first >> HashBits == second >> HashBits;
 

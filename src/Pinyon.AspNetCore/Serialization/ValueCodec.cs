@@ -12,13 +12,16 @@ namespace Pinyon.AspNetCore.Serialization;
 /// the caller.
 /// </summary>
 /// <param name="formatName">The name of the serialization format. It must be the same in every process.</param>
+/// <param name="author">The name of the application if it reads no entries of others, and otherwise null.</param>
 /// <param name="write">Serializes a value to a buffer writer.</param>
 /// <param name="read">Deserializes a value from bytes.</param>
 internal sealed class ValueCodec<T>(
-    string formatName, Action<T, IBufferWriter<byte>> write, Func<ReadOnlyMemory<byte>, T> read)
+    string formatName, string? author, Action<T, IBufferWriter<byte>> write, Func<ReadOnlyMemory<byte>, T> read)
 {
     private readonly bool _isAlwaysImmutable =
         !RuntimeHelpers.IsReferenceOrContainsReferences<T>() || ImmutabilityChecker.IsAlwaysImmutable(typeof(T));
+
+    private readonly uint _sharedTypeId = TypeIdentifier.GetId(typeof(T));
 
     private ComparedType? _plan;
 
@@ -28,8 +31,8 @@ internal sealed class ValueCodec<T>(
     /// </summary>
     public uint FormatId { get; } = (uint)StableHash.Of(Encoding.UTF8.GetBytes(formatName));
 
-    /// <summary>The ID of <typeparamref name="T"/>, from <see cref="TypeIdentifier"/>.</summary>
-    public uint TypeId { get; } = TypeIdentifier.GetId(typeof(T));
+    /// <summary>The ID of <typeparamref name="T"/> that this application writes.</summary>
+    public uint TypeId { get; } = TypeIdentifier.GetId(typeof(T), author);
 
     /// <summary>Whether deserializing a serialized value is known to produce an equal value.</summary>
     public bool IsLossless { get; init; }
@@ -126,10 +129,15 @@ internal sealed class ValueCodec<T>(
     /// <param name="bytes">The serialized value.</param>
     public bool CanRead(uint typeId, string? contentType, ReadOnlyMemory<byte> bytes)
     {
-        if (!TypeIdentifier.HaveSameSimpleName(typeId, TypeId)) return false;
+        bool isOwnType = IsOwnType(typeId);
+        bool mayHaveMoved = author is null && TypeIdentifier.HaveSameSimpleName(typeId, TypeId);
+        if (!isOwnType && !mayHaveMoved) return false;
         if (TypeShape.IsAnyIn(contentType)) return Shape.IsIn(contentType);
-        return typeId == TypeId || HasCompatibleContent(bytes);
+        return isOwnType || HasSameContent(bytes);
     }
+
+    /// <summary>Returns true for the ID of <typeparamref name="T"/>, unless it names another application.</summary>
+    public bool IsOwnType(uint typeId) => typeId == TypeId || typeId == _sharedTypeId;
 
     private static CheckedCopy<T> Exhausted(string sequence) => new(default!)
     {
@@ -151,21 +159,21 @@ internal sealed class ValueCodec<T>(
         const string JsonFix = "Cache a type without that part, register a JsonConverter or another serializer, or "
             + "keep the data in members of a specific type that JSON writes and sets: public or with [JsonInclude], "
             + "writable or in a [JsonConstructor], and not in a collection class. A comparer must be set by a "
-            + "collection's constructor. [JsonIgnore] can leave out only a reference to a parent or another entity.";
+            + "collection's constructor. [JsonIgnore] can leave out only a reference back into the value.";
         const string OtherFix = "Cache a type without that part, or make the serializer write it exactly. An "
-            + "attribute that ignores a member can leave out only a reference to a parent or another entity.";
+            + "attribute that ignores a member can leave out only a reference back into the value.";
         return new(default!) { Loss = $"{cause} {(IsJson ? JsonFix : OtherFix)}" };
     }
 
     // Tells a type that has moved to another namespace from an unrelated type with the same name, for an entry without
-    // a shape. Reads the value and writes it again. JSON may either gain or lose properties, and any other format must
-    // be unchanged.
-    private bool HasCompatibleContent(ReadOnlyMemory<byte> bytes)
+    // a shape. Reads the value and writes it again, which must change nothing but the order of JSON properties.
+    private bool HasSameContent(ReadOnlyMemory<byte> bytes)
     {
         try
         {
             ReadOnlySpan<byte> rewritten = ToBytes(read(bytes)).Span;
-            return IsJson ? JsonShape.AreCompatible(bytes.Span, rewritten) : rewritten.SequenceEqual(bytes.Span);
+            return rewritten.SequenceEqual(bytes.Span)
+                || (IsJson && JsonElement.DeepEquals(JsonElement.Parse(rewritten), JsonElement.Parse(bytes.Span)));
         }
         catch (Exception)
         {
@@ -186,31 +194,4 @@ internal readonly record struct CheckedCopy<T>(T Value)
     /// error if there is a <see cref="Loss"/>.
     /// </summary>
     public bool IsOriginalConsumed { get; init; }
-}
-
-/// <summary>Compares the property names of JSON documents.</summary>
-internal static class JsonShape
-{
-    /// <summary>Returns true if one of the two documents has all the properties of the other.</summary>
-    public static bool AreCompatible(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-    {
-        HashSet<(int Depth, string? Name)> firstProperties = GetProperties(first);
-        HashSet<(int Depth, string? Name)> secondProperties = GetProperties(second);
-        return firstProperties.IsSubsetOf(secondProperties) || secondProperties.IsSubsetOf(firstProperties);
-    }
-
-    private static HashSet<(int Depth, string? Name)> GetProperties(ReadOnlySpan<byte> json)
-    {
-        HashSet<(int Depth, string? Name)> properties = [];
-        var reader = new Utf8JsonReader(json);
-        while (reader.Read())
-        {
-            if (reader.TokenType is JsonTokenType.PropertyName)
-            {
-                properties.Add((reader.CurrentDepth, reader.GetString()));
-            }
-        }
-
-        return properties;
-    }
 }

@@ -8,6 +8,7 @@ using System.Text.Json.Serialization.Metadata;
 using System.Text.Unicode;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Serialization.Copying;
 
 namespace Pinyon.AspNetCore.Serialization;
@@ -36,6 +37,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     private const string MicrosoftSerializerNamespace = "Microsoft.Extensions.Caching.Hybrid.Internal";
 
     private readonly ConcurrentDictionary<Type, object> _codecs = new();
+    private readonly string? _author = services.GetEntryAuthor();
     private readonly JsonSerializerOptions _defaultJsonOptions =
         FindJsonOptions(services, JsonServiceKey) ?? FreezeWithResolver(new()
         {
@@ -64,7 +66,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     // Wraps a custom serializer in a codec. The format name is the serializer's simple type name, because the
     // assembly-qualified name contains a version, and every release would then make the cached values unreadable.
     private ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
-        new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)))
+        new(serializer.GetType().Name, _author, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)))
         {
             ComparesCopies = true,
             LazyCopier = new(() => TreeCopier<T>.ForOtherSerializer(_defaultJsonOptions)),
@@ -93,7 +95,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
 
         if (typeof(T) == typeof(string))
         {
-            return new ValueCodec<string>("text", WriteText, static bytes => Encoding.UTF8.GetString(bytes.Span))
+            return new ValueCodec<string>(
+                "text", _author, WriteText, static bytes => Encoding.UTF8.GetString(bytes.Span))
             {
                 IsLossless = true,
             };
@@ -101,7 +104,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
 
         if (typeof(T) == typeof(byte[]))
         {
-            return new ValueCodec<byte[]>("bytes", static (all, target) => target.Write(all), static b => b.ToArray());
+            return new ValueCodec<byte[]>(
+                "bytes", _author, static (all, target) => target.Write(all), static bytes => bytes.ToArray());
         }
 
         foreach (var factory in services.GetServices<IHybridCacheSerializerFactory>().Reverse())
@@ -122,6 +126,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     // unsupported type fails when a value is written, like any other serialization error.
     private ValueCodec<T> CreateJsonCodec<T>(JsonSerializerOptions options) => new(
         "json",
+        _author,
         (value, target) =>
         {
             // Only a converter can write invalid JSON, and its output is read back before it is stored.

@@ -33,6 +33,7 @@ internal sealed partial class TypeMismatchReporter(string group, IMeterFactory m
     [LoggerMessage(EventId = 601, Level = LogLevel.Warning, Message =
         "The group '{Group}' has a value of another type than {Type}, so the read was treated as a miss. That is "
         + "expected after a deployment has changed the type's members. Otherwise, use a different group for each type. "
+        + "If another application has written the value, set GroupPrefix in both applications. "
         + "The metric pinyon.typed.mismatches counts further such reads.")]
     private static partial void LogMismatch(ILogger logger, string group, Type type);
 }

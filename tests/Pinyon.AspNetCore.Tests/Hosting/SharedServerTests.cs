@@ -1,3 +1,4 @@
+using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Configuration;
@@ -22,7 +23,7 @@ public sealed class SharedServerTests
     [InlineData("shop", null, false)]
     [InlineData("shop", "shop", true)]
     [InlineData("", null, true)]
-    [InlineData(null, null, true)]
+    [InlineData("", "", true)]
     public void Only_applications_with_the_same_prefix_share_entries_and_clears(
         string? prefix, string? otherPrefix, bool shares) => Run(async cluster =>
     {
@@ -36,6 +37,92 @@ public sealed class SharedServerTests
         await other.Get<HybridCache>().RemoveByTagAsync("*", Token);
         (await GetAsync(one, "again")).ShouldBe(shares ? "again" : "one");
     });
+
+    [Theory]
+    [InlineData("Blog", null, false)]
+    [InlineData("Blog", "", true)]
+    [InlineData("Shop", null, true)]
+    public void An_application_without_a_prefix_reads_no_entry_of_an_application_that_has_stopped(
+        string name, string? prefix, bool shares) => Run(async cluster =>
+    {
+        VirtualNode shop = await cluster.AddClientAsync(Named("Shop", prefix: null));
+        await GetAsync(shop, "shop");
+        await shop.Get<HybridCache>().SetAsync("count", 7, cancellationToken: Token);
+        await shop.Get<ITypedGroup<int[]>>().SetAsync("ids", [7], cancellationToken: Token);
+        await shop.Get<IDistributedCache>().SetStringAsync("note", "shop", Token);
+        await cluster.StopAsync(shop);
+
+        VirtualNode other = await cluster.AddClientAsync(Named(name, prefix));
+
+        (await GetAsync(other, "other")).ShouldBe(shares ? "shop" : "other");
+        (await other.Get<PinyonHybridCache>().TryGetAsync<int>("count", null, Token)).Found.ShouldBe(shares);
+        (await other.Get<ITypedGroup<int[]>>().GetAsync("ids", Token) is not null).ShouldBe(shares);
+        var notes = other.Get<IBufferDistributedCache>();
+        (await notes.GetStringAsync("note", Token)).ShouldBe(shares ? "shop" : null);
+        (await notes.TryGetAsync("note", new ArrayBufferWriter<byte>(), Token)).ShouldBe(shares);
+    });
+
+    [Fact]
+    public void Applications_without_a_prefix_load_their_own_values_at_the_same_time() => Run(async cluster =>
+    {
+        string[] names = ["Shop", "Blog", "Shop", "Blog"];
+        VirtualNode[] nodes = await Task.WhenAll(names.Select(name => cluster.AddClientAsync(Named(name, null))));
+
+        for (int round = 0; round < 3; round++) (await Task.WhenAll(nodes.Zip(names, LoadAsync))).ShouldBe(names);
+
+        async Task<string> LoadAsync(VirtualNode node, string name) =>
+            await node.Get<HybridCache>().GetOrCreateAsync("title", async _ =>
+            {
+                await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(100));
+                return name;
+            });
+    });
+
+    [Fact]
+    public void A_renamed_application_keeps_its_sessions_and_invalidates_its_older_instances() => Run(async cluster =>
+    {
+        const string Session = "0f8fad5b-d9cb-469f-a165-70867728950e";
+        VirtualNode older = await cluster.AddClientAsync(Named("Shop", prefix: null));
+        VirtualNode renamed = await cluster.AddClientAsync(Named("Store", prefix: null));
+        await older.Get<IDistributedCache>().SetStringAsync(Session, "cart", Token);
+        await GetAsync(older, "old");
+
+        await renamed.Get<HybridCache>().RemoveAsync("user:7", Token);
+
+        (await GetAsync(older, "new")).ShouldBe("new");
+        (await renamed.Get<IDistributedCache>().GetStringAsync(Session, Token)).ShouldBe("cart");
+    });
+
+    [Fact]
+    public void FusionCache_reads_no_entry_of_another_application_but_respects_its_tag_removals() =>
+        Run(async cluster =>
+        {
+            IFusionCache shop = await AddFusionCacheAsync("Shop"), blog = await AddFusionCacheAsync("Blog");
+            await cluster.InRealTimeAsync(async () =>
+            {
+                await shop.SetAsync("pine", 1, tags: ["trees"], token: Token);
+                await shop.SetAsync("jay", 1, token: Token);
+                (await blog.GetOrDefaultAsync<int>("jay", token: Token)).ShouldBe(0);
+                await blog.RemoveByTagAsync("trees", token: Token);
+            });
+
+            IFusionCache late = await AddFusionCacheAsync("Shop");
+
+            await cluster.InRealTimeAsync(async () =>
+            {
+                (await late.GetOrDefaultAsync<int>("pine", token: Token)).ShouldBe(0);
+                (await late.GetOrDefaultAsync<int>("jay", token: Token)).ShouldBe(1);
+            });
+
+            async Task<IFusionCache> AddFusionCacheAsync(string name) =>
+                (await cluster.AddClientAsync(Named(name, prefix: null) + (pinyon => pinyon.Services
+                    .AddFusionCache()
+                    .WithPinyon()
+                    .WithSystemTextJsonSerializer()
+                    .WithDefaultEntryOptions(entry => entry
+                        .SetDuration(TimeSpan.FromHours(1)).AllowBackgroundBackplaneOperations = false))))
+                .Get<IFusionCache>();
+        });
 
     [Theory]
     [InlineData(true)]
@@ -134,7 +221,7 @@ public sealed class SharedServerTests
 
     private static Action<PinyonBuilder> Named(string name, string? prefix, params string[] settings) => pinyon =>
     {
-        RecordLog(pinyon.AddHybridCache().AddDistributedCache());
+        RecordLog(pinyon.AddHybridCache().AddDistributedCache().AddTypedGroup<int[]>("ids"));
         pinyon.Services.AddSingleton<IHostEnvironment>(new HostingEnvironment { ApplicationName = name });
         Bind(pinyon, prefix is null ? settings : [$"Pinyon:GroupPrefix={prefix}", .. settings]);
     };

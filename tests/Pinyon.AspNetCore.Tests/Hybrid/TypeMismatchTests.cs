@@ -23,6 +23,8 @@ public sealed class TypeMismatchTests
             await ShouldMissAsync<Customer, Order>(trio, Ada);
             await ShouldMissAsync<Customer?, Order>(trio, null);
             await ShouldMissAsync<Customer, Unrelated.Customer>(trio, Ada);
+            await ShouldMissAsync<Customer, Wider.Customer>(trio, Ada);
+            await ShouldMissAsync<Wider.Customer, Customer>(trio, new(1, "Ada", IsBlocked: true));
             await ShouldMissAsync<Customer[], Order[]>(trio, [Ada]);
             await ShouldMissAsync<List<Customer>, List<Order>>(trio, [Ada]);
             await ShouldMissAsync<List<Customer>, List<Unrelated.Customer>>(trio, [Ada]);
@@ -75,12 +77,12 @@ public sealed class TypeMismatchTests
     });
 
     [Fact]
-    public void A_type_that_moved_and_gained_a_property_shares_entries_both_ways() => Trio.Run(async trio =>
+    public void A_type_that_moved_shares_entries_both_ways() => Trio.Run(async trio =>
     {
         await trio.A.SetAsync<List<Customer>>("old", [Ada]);
-        await trio.B.SetAsync("new", new Moved.Customer(1, "Ada", "ada@example.com"));
+        await trio.B.SetAsync("new", new Moved.Customer("Ada", 1));
 
-        (await trio.B.TryGetAsync<List<Moved.Customer>>("old")).Value.ShouldBe([new Moved.Customer(1, "Ada", null)]);
+        (await trio.B.TryGetAsync<List<Moved.Customer>>("old")).Value.ShouldBe([new Moved.Customer("Ada", 1)]);
         (await trio.A.TryGetAsync<Customer>("new")).Value.ShouldBe(Ada);
     });
 
@@ -145,7 +147,12 @@ public sealed class TypeMismatchTests
 
     private static class Moved
     {
-        public sealed record Customer(int Id, string Name, string? Email);
+        public sealed record Customer(string Name, int Id);
+    }
+
+    private static class Wider
+    {
+        public sealed record Customer(int Id, string Name, bool IsBlocked);
     }
 
     private static class Unrelated

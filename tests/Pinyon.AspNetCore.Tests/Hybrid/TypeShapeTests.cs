@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Serialization;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
@@ -54,7 +55,7 @@ public sealed partial class TypeShapeTests
         CacheEntry written = (await trio.Nodes[0].GetGroup("hybrid").GetAsync("written"))!.Value;
         loaded.Bytes.ToArray().ShouldBe(written.Bytes.ToArray());
         (loaded.ContentType, written.ContentType).ShouldBe(("shape=08ba1d90", null));
-        (await trio.B.TryGetAsync<New.Product>("written")).Value.ShouldBe(new(1, 0));
+        (await trio.B.TryGetAsync<Old.Product>("written")).Value.ShouldBe(new(1));
     });
 
     [Fact]
@@ -91,7 +92,9 @@ public sealed partial class TypeShapeTests
                 (await next.GetAsync($"{i % 12}")).ShouldBe(new(2, 7));
             }
 
-            await old.SetAsync(Key, new(3));
+            // An earlier release of a type has the same full name, unlike the two types of this test.
+            uint typeId = TypeIdentifier.GetId(typeof(New.Product));
+            await old.Untyped.SetAsync(Key, new CacheValue("""{"Id":3}"""u8.ToArray(), typeId));
             (await next.GetAsync(Key)).ShouldBe(new(3, 0));
         },
         more: pinyon => pinyon.AddTypedGroup<Old.Product, Loader>("products"));

@@ -181,9 +181,9 @@ internal static partial class NodeLog
     public static partial void UndeclaredGroupDropped(ILogger logger, string group);
 
     [LoggerMessage(111, LogLevel.Warning,
-        "The applications {Application} and {OtherApplication} share the group {Group}, with its entries, clears and "
-        + "options. Give each its own GroupPrefix; their EF Core commits still invalidate each other's entries. To "
-        + "share on purpose, give both the same prefix, which may be empty.")]
+        "The applications {Application} and {OtherApplication} share the group {Group}, so they overwrite and clear "
+        + "each other's entries. Give each its own GroupPrefix; their EF Core commits still invalidate each other's "
+        + "entries. To read each other's entries on purpose, give both the same prefix, which may be empty.")]
     public static partial void GroupShared(ILogger logger, string application, string otherApplication, string group);
 
     [LoggerMessage(42, LogLevel.Warning, "The members' groups do not match. {Problem}")]
