@@ -11,11 +11,20 @@ namespace Pinyon.FusionCache;
 /// Publishing throws if any member may have missed the notification, so that FusionCache's auto-recovery sends it
 /// again.
 /// </remarks>
-internal sealed class ClusterBackplane(PubSubService channels, string prefix, TimeSpan timeout, TimeProvider time)
+/// <param name="channels">The node's publish/subscribe service.</param>
+/// <param name="prefix">The prefix of the channel's name.</param>
+/// <param name="clearKey">The key of the notification with which FusionCache expires all entries.</param>
+/// <param name="timeout">The timeout of a synchronous call.</param>
+/// <param name="time">The clock for retries.</param>
+internal sealed class ClusterBackplane(
+    PubSubService channels, string prefix, string clearKey, TimeSpan timeout, TimeProvider time)
     : IFusionCacheBackplane, IDisposable
 {
+    private readonly Lock _lock = new();
     private NotificationRetryQueue? _retryQueue;
+    private OverflowSender? _overflow;
     private IDisposable? _subscription;
+    private long _latestClear;
 
     public void Subscribe(BackplaneSubscriptionOptions options)
     {
@@ -52,6 +61,7 @@ internal sealed class ClusterBackplane(PubSubService channels, string prefix, Ti
     {
         _subscription?.Dispose();
         _retryQueue?.Dispose();
+        _overflow?.Dispose();
     }
 
     private Task SendAsync(BackplaneMessage message, CancellationToken token) => _retryQueue?.SendAsync(message, token)
@@ -62,14 +72,37 @@ internal sealed class ClusterBackplane(PubSubService channels, string prefix, Ti
         ArgumentNullException.ThrowIfNull(options);
         Unsubscribe();
         CacheKey channel = prefix + options.ChannelName;
+        _overflow = new OverflowSender(channels, channel, CreateClear, time);
         _retryQueue = new NotificationRetryQueue(
-            (message, token) => channels.PublishAsync(channel, BackplaneMessage.ToByteArray(message), token), time);
+            (message, token) => channels.PublishAsync(channel, BackplaneMessage.ToByteArray(message), token),
+            _overflow.SendAsync,
+            time);
         _subscription = channels.Subscribe(channel, async bytes =>
         {
             var message = BackplaneMessage.FromByteArray(bytes.ToArray());
+            if (message.CacheKey == clearKey && !TryRecordClear(message.Timestamp)) return;
             _retryQueue.DropOlder(message);
             if (options.IncomingMessageHandlerAsync is { } handler) await handler(message);
             else options.IncomingMessageHandler?.Invoke(message);
         });
+
+        // A new message has the current time of FusionCache's own clock.
+        BackplaneMessage CreateClear() => new()
+        {
+            SourceId = options.CacheInstanceId,
+            Action = BackplaneMessageAction.EntrySet,
+            CacheKey = clearKey,
+        };
+    }
+
+    // Returns false for a clear that is older than a received one. FusionCache would let it undo the later clear.
+    private bool TryRecordClear(long timestamp)
+    {
+        lock (_lock)
+        {
+            if (timestamp < _latestClear) return false;
+            _latestClear = timestamp;
+            return true;
+        }
     }
 }

@@ -15,9 +15,12 @@ internal sealed class NotificationRetryQueue : IDisposable
 {
     /// <summary>
     /// The maximum memory for notifications that await a retry, in bytes: about 12,000 notifications with 100-character
-    /// keys. When the limit is reached, new notifications are sent only once.
+    /// keys. When the limit is reached, new notifications go to the <see cref="OverflowSender"/>.
     /// </summary>
     public const int MaxBytes = 4 << 20;
+
+    public const ConfigureAwaitOptions IgnoreErrors =
+        ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
 
     private const int OverheadBytesPerMessage = 128;
 
@@ -27,22 +30,24 @@ internal sealed class NotificationRetryQueue : IDisposable
     /// </summary>
     private const int MaxFailuresPerRound = 100;
 
-    private const ConfigureAwaitOptions IgnoreErrors =
-        ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
-
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, BackplaneMessage> _pending = [];
     private readonly Func<BackplaneMessage, CancellationToken, Task> _send;
+    private readonly Func<BackplaneMessage, Task> _sendOverflow;
     private readonly ITimer _timer;
     private int _bytes;
     private int _cursor;
     private bool _isRetrying;
 
-    public NotificationRetryQueue(Func<BackplaneMessage, CancellationToken, Task> send, TimeProvider time)
+    public NotificationRetryQueue(
+        Func<BackplaneMessage, CancellationToken, Task> send,
+        Func<BackplaneMessage, Task> sendOverflow,
+        TimeProvider time)
     {
         _send = send;
+        _sendOverflow = sendOverflow;
         _timer = time.CreateTimer(
             static queue => _ = ((NotificationRetryQueue)queue!).RetryPendingAsync(),
             this,
@@ -55,15 +60,16 @@ internal sealed class NotificationRetryQueue : IDisposable
         // Queue the notification for retry before sending it, not after the send has failed. A newer notification for
         // the same key may arrive during the send, and it can cancel the retry only if this notification is already
         // queued.
+        bool overflows;
         lock (_lock)
         {
             DropOlder(message);
-            bool shouldRetry =
-                message.Action is BackplaneMessageAction.EntrySet && _bytes + EstimateBytes(message) <= MaxBytes;
-            if (shouldRetry && _pending.TryAdd(message.CacheKey!, message)) _bytes += EstimateBytes(message);
+            bool isSet = message.Action is BackplaneMessageAction.EntrySet;
+            overflows = isSet && _bytes + EstimateBytes(message) > MaxBytes;
+            if (isSet && !overflows && _pending.TryAdd(message.CacheKey!, message)) _bytes += EstimateBytes(message);
         }
 
-        return SendOnceAsync(message, cancellationToken);
+        return overflows ? _sendOverflow(message) : SendOnceAsync(message, cancellationToken);
     }
 
     /// <summary>

@@ -9,6 +9,12 @@ namespace Pinyon;
 /// <summary>Extension methods that configure FusionCache to use the application's Pinyon cluster.</summary>
 public static class PinyonFusionCacheBuilderExtensions
 {
+    /// <summary>The first character of the key of every entry, but not of a lock.</summary>
+    private const string EntryPrefix = "/";
+
+    /// <summary>The memory share of the group with the backups of tag records. Other groups have 1.</summary>
+    private const double BackupShare = 1.0 / 16;
+
     private static readonly TimeSpan DefaultMaxLockTime = TimeSpan.FromSeconds(30);
 
     /// <summary>
@@ -22,7 +28,8 @@ public static class PinyonFusionCacheBuilderExtensions
     /// </param>
     /// <param name="group">
     /// The name of the Pinyon group that stores the entries and locks. By default the group has one replica, because
-    /// FusionCache stores a tag's invalidation as an entry, which must survive the loss of one member.
+    /// FusionCache stores a tag's invalidation as an entry, which must survive the loss of one member. A second
+    /// group, whose name has the suffix <c>-tags</c>, protects these entries from eviction.
     /// </param>
     /// <param name="node">The service key of the Pinyon node, if the application registers several nodes.</param>
     /// <param name="maxLockTime">
@@ -50,20 +57,31 @@ public static class PinyonFusionCacheBuilderExtensions
             options.ReplicaCount = 1;
         });
 
-        // Subscribe to the backplane synchronously. Subscribing needs no network I/O, and doing it in the background
-        // would leave a short window in which notifications are missed.
-        builder.SetupOptionsAction += static options => options.WaitForInitialBackplaneSubscribe = true;
+        var backupReference = new GroupReference(node, $"{group}-tags");
+        backupReference.AddTo(builder.Services, static options =>
+        {
+            options.EnableNearCache = false;
+            options.ReplicaCount = 1;
+            options.EvictionScope = EvictionScope.None;
+            options.CapacityShare = BackupShare;
+        });
+
+        // FusionCache completes these options before it creates the distributed cache and the backplane.
+        FusionCacheOptions fusion = new();
+        builder.SetupOptionsAction += options =>
+        {
+            fusion = options;
+
+            // Subscribe to the backplane synchronously. Subscribing needs no network I/O, and doing it in the
+            // background would leave a short window in which notifications are missed.
+            options.WaitForInitialBackplaneSubscribe = true;
+        };
         return builder
-            .WithDistributedCache(services =>
-            {
-                // In an outage, FusionCache runs its factory and recovers its failed writes by itself.
-                groupReference.GetGroup(services).Api.WaitingRequests = WaitingRequests.None;
-                string prefix = CreateKeyPrefix(builder.CacheName);
-                return groupReference.CreateDistributedCache(services, services.GetTimeProvider(), prefix);
-            })
+            .WithDistributedCache(services => CreateCache(services, groupReference, backupReference, fusion))
             .WithBackplane(services => new ClusterBackplane(
                 groupReference.GetNode(services).Api.Channels,
                 CreateKeyPrefix(groupReference.GetGroup(services).Api.Options.Name),
+                GetTagPrefix(fusion) + fusion.InternalStrings.ClearExpireTag,
                 groupReference.GetRequestTimeout(services),
                 services.GetTimeProvider()))
             .WithDistributedLocker(services => new ClusterLocker(
@@ -73,9 +91,39 @@ public static class PinyonFusionCacheBuilderExtensions
                 services.GetTimeProvider()));
     }
 
+    private static TagRecordCache CreateCache(
+        IServiceProvider services, GroupReference entries, GroupReference backups, FusionCacheOptions options)
+    {
+        CacheGroup entryGroup = entries.GetGroup(services);
+        CacheGroup backupGroup = backups.GetGroup(services);
+
+        // In an outage, FusionCache runs its factory and recovers its failed writes by itself.
+        entryGroup.Api.WaitingRequests = WaitingRequests.None;
+        backupGroup.Api.WaitingRequests = WaitingRequests.None;
+        TimeProvider time = services.GetTimeProvider();
+        string prefix = CreateKeyPrefix(options.CacheName);
+        bool evicts = entryGroup.Api.Options.EvictionScope is not EvictionScope.None;
+        return new TagRecordCache(
+            entries.CreateDistributedCache(services, time, prefix),
+            entries.CreateDistributedCache(services, time, prefix, isShared: true),
+            evicts ? backups.CreateDistributedCache(services, time, prefix, isShared: true) : null,
+            GetTagPrefix(options),
+            RemoveAllAsync,
+            entries.GetRequestTimeout(services));
+
+        async Task RemoveAllAsync(CancellationToken token)
+        {
+            await entryGroup.RemoveByPrefixAsync(EntryPrefix, token);
+            await backupGroup.ClearAsync(token);
+        }
+    }
+
+    private static string GetTagPrefix(FusionCacheOptions options) =>
+        options.CacheKeyPrefix + options.InternalStrings.TagCacheKeyPrefix;
+
     /// <summary>
     /// Builds a key prefix from a cache or group name. The name is URL-escaped to remove two kinds of characters: a
     /// colon would end the prefix early, and in a group with hash tags, braces would put all keys in one slot.
     /// </summary>
-    private static string CreateKeyPrefix(string name) => $"/{Uri.EscapeDataString(name)}:";
+    private static string CreateKeyPrefix(string name) => $"{EntryPrefix}{Uri.EscapeDataString(name)}:";
 }

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Tests.Distributed;
 using Pinyon.Messages;
+using Pinyon.TestKit;
 using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.AspNetCore.Tests.Fusion;
@@ -185,6 +186,25 @@ public sealed class FusionCacheTests : IAsyncLifetime
         await updated;
 
         (await ReadAsync("key")).ShouldBe([2, 2, 2]);
+    }
+
+    [Theory]
+    [InlineData("n2")]
+    [InlineData("n1 n2")]
+    public async Task Only_an_instance_that_missed_more_notifications_than_are_retried_expires_its_entries(string cut)
+    {
+        string[] keys = [.. Enumerable.Range(0, 50).Select(i => $"{i}".PadRight(50_000, '.'))];
+        await FillAsync(keys[^1]);
+        await FillAsync("unchanged");
+        FirstTransport.IsCut = (to, operation) => operation is PeerOperation.Publish && cut.Contains(to.Name);
+        foreach (string key in keys) await All[0].SetAsync(key, 2, token: Token);
+        (await ReadAsync(keys[^1]))[2].ShouldBe(1);
+
+        FirstTransport.IsCut = null;
+        _instances.Clock.Advance(TimeSpan.FromSeconds(1));
+
+        await Wait.UntilAsync(async () => !(await ReadAsync(keys[^1])).Contains(1));
+        (await ReadAsync("unchanged")).ShouldBe([1, cut.Contains("n1") ? 0 : 1, 0]);
     }
 
     [Fact]

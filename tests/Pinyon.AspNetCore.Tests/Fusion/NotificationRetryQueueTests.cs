@@ -11,7 +11,7 @@ public sealed class NotificationRetryQueueTests : IDisposable
     private readonly NotificationRetryQueue _sets;
     private CacheFailure? _failure;
 
-    public NotificationRetryQueueTests() => _sets = new(SendAsync, _time);
+    public NotificationRetryQueueTests() => _sets = new(SendAsync, message => SendAsync(message, default), _time);
 
     [Fact]
     public async Task Failed_notifications_are_retried_until_delivered_or_superseded()
@@ -30,7 +30,7 @@ public sealed class NotificationRetryQueueTests : IDisposable
     }
 
     [Fact]
-    public async Task Notifications_beyond_the_byte_limit_are_dropped()
+    public async Task Notifications_beyond_the_byte_limit_are_not_retried()
     {
         for (int round = 0; round < 2; round++)
         {

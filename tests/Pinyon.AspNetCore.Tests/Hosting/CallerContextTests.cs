@@ -72,7 +72,7 @@ public sealed class CallerContextTests
             CallAll<IHealthCheck>(services.GetRequiredService<NodeHealthCheck>());
             CallAll<IFusionCacheDistributedLocker>(new ClusterLocker(_group, "lock", Timeout, TimeProvider.System));
             using var backplane =
-                new ClusterBackplane(caller.Node.Api.Channels, "fusion", Timeout, TimeProvider.System);
+                new ClusterBackplane(caller.Node.Api.Channels, "fusion", "*", Timeout, TimeProvider.System);
             CallAll<IFusionCacheBackplane>(backplane);
             CallAll(new StaticMembership(members));
             WatchChange(members);

@@ -115,13 +115,21 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
     /// The message is too large, or some members may have missed it. The exception lists those members.
     /// </exception>
     public Task PublishAsync(CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
-        BroadcastAsync(CreateInternalRequest(channel, message, views.Current.Self.Name), cancellationToken);
+        PublishAsync(channel, message, missedBy: null, cancellationToken);
+
+    /// <summary>
+    /// Publishes a message on an internal channel, and adds the members that may have missed it to
+    /// <paramref name="missedBy"/>. A failure adds none if no member, not even this node, has received the message.
+    /// </summary>
+    public Task PublishAsync(
+        CacheKey channel, ReadOnlyMemory<byte> message, List<string>? missedBy, CancellationToken cancellationToken) =>
+        BroadcastAsync(CreateInternalRequest(channel, message, views.Current.Self.Name), missedBy, cancellationToken);
 
     /// <summary>Publishes a message on an internal channel that the members do not pass on to their clients.</summary>
     public Task PublishToMembersAsync(CacheKey channel, ReadOnlyMemory<byte> message) =>
-        BroadcastAsync(CreateInternalRequest(channel, message), CancellationToken.None);
+        BroadcastAsync(CreateInternalRequest(channel, message), missedBy: null, CancellationToken.None);
 
-    private async Task BroadcastAsync(PeerRequest request, CancellationToken cancellationToken)
+    private async Task BroadcastAsync(PeerRequest request, List<string>? missedBy, CancellationToken cancellationToken)
     {
         if (IsTooLarge(request.Items[0]))
         {
@@ -139,16 +147,20 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
             throw new CacheException(CacheFailure.OwnerUnreachable, "No server is reachable.");
         }
 
-        Broadcaster.ThrowIfAnyFailed([.. view.Links.Zip(await remoteSends)
+        Broadcaster.MemberFailure[] failures = [.. view.Links.Zip(await remoteSends)
             .Where(sent => sent.Second is not null)
-            .Select(sent => new Broadcaster.MemberFailure(sent.First, sent.Second!))]);
+            .Select(sent => new Broadcaster.MemberFailure(sent.First, sent.Second!))];
+        bool isReceived = !node.IsClient || failures.Length < view.Links.Count(link => !link.HasExited);
+        if (isReceived) missedBy?.AddRange(failures.Select(failure => failure.Link.Member.Name));
+        Broadcaster.ThrowIfAnyFailed(failures);
     }
 
-    /// <summary>Sends a message on an internal channel to the named member, and ignores a failure.</summary>
-    public Task SendAsync(string member, CacheKey channel, ReadOnlyMemory<byte> message) =>
+    /// <summary>Sends a message on an internal channel to the named member, unless that member has left.</summary>
+    /// <returns>The error if the member may have missed the message; otherwise null.</returns>
+    public Task<CacheException?> SendAsync(string member, CacheKey channel, ReadOnlyMemory<byte> message) =>
         views.Current.FindLink(member) is { } link
             ? SendAsync(link, channel, message, CancellationToken.None)
-            : Task.CompletedTask;
+            : Task.FromResult<CacheException?>(null);
 
     /// <summary>Sends a message to the subscribers of an internal channel on one member.</summary>
     /// <returns>The error if the member may have missed the message; otherwise null.</returns>
