@@ -31,7 +31,8 @@ internal sealed class GroupReference(string? nodeKey, string groupName)
 
             // The application has not chosen these values, but an adapter relies on the protection that it asks for.
             bool isProtected = group.EvictionScope is not EvictionScope.All;
-            group.Unset = InheritableOptions.All & ~(isProtected ? InheritableOptions.EvictionScope : 0);
+            group.Unset = InheritableOptions.All;
+            if (isProtected) group.Unset &= ~InheritableOptions.EvictionScope;
         }
     }
 

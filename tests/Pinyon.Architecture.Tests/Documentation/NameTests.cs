@@ -14,6 +14,7 @@ public sealed partial class NameTests
         "IBufferWriter", "IHostEnvironment.ApplicationName", "IMemoryCache", "IChangeToken", "ImmutableArray",
         "JsonElement", "OperationCanceledException", "NotSupportedException", "DateTime", "Lazy",
         "ReferenceEqualityComparer", "ReadOnlyCollection", "IReadOnlySet", "IEnumerable",
+        "AllowAnonymous", "RequireAuthorization",
 
         // NodaTime
         "LocalDate",

@@ -194,9 +194,16 @@ public sealed class FusionCacheTests : IAsyncLifetime
     public async Task Only_an_instance_that_missed_more_notifications_than_are_retried_expires_its_entries(string cut)
     {
         string[] keys = [.. Enumerable.Range(0, 50).Select(i => $"{i}".PadRight(50_000, '.'))];
+        Func<Member, PeerOperation, bool> isCut =
+            (to, operation) => operation is PeerOperation.Publish && cut.Contains(to.Name, StringComparison.Ordinal);
+
+        // The retry of this earlier clear must not undo the expiration.
+        FirstTransport.IsCut = isCut;
+        await All[0].ClearAsync(token: Token);
+        FirstTransport.IsCut = null;
         await FillAsync(keys[^1]);
         await FillAsync("unchanged");
-        FirstTransport.IsCut = (to, operation) => operation is PeerOperation.Publish && cut.Contains(to.Name);
+        FirstTransport.IsCut = isCut;
         foreach (string key in keys) await All[0].SetAsync(key, 2, token: Token);
         (await ReadAsync(keys[^1]))[2].ShouldBe(1);
 
@@ -204,7 +211,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
         _instances.Clock.Advance(TimeSpan.FromSeconds(1));
 
         await Wait.UntilAsync(async () => !(await ReadAsync(keys[^1])).Contains(1));
-        (await ReadAsync("unchanged")).ShouldBe([1, cut.Contains("n1") ? 0 : 1, 0]);
+        (await ReadAsync("unchanged")).ShouldBe([1, cut is "n1 n2" ? 0 : 1, 0]);
     }
 
     [Fact]
