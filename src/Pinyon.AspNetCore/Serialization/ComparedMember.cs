@@ -99,10 +99,6 @@ internal sealed class ComparedMember
         _ => IsSingleReference(value),
     };
 
-    /// <summary>Returns the objects with data to which a value of the member refers, without services.</summary>
-    public IEnumerable<object> GetReferencedObjects(object? value) =>
-        ReferenceClassifier.IsService(ReferenceClassifier.GetTarget(_type)) ? [] : Flatten(value);
-
     /// <summary>Calls the code that would fill the field if the field only remembered a result.</summary>
     public void Initialize(object owner)
     {
@@ -117,15 +113,6 @@ internal sealed class ComparedMember
 
     private static object? NullIfEmpty(object? value) =>
         value is IEnumerable items && !items.Cast<object?>().Any() ? null : value;
-
-    // A lazy sequence counts as one object, because enumerating it could load data.
-    private IEnumerable<object> Flatten(object? value) => value switch
-    {
-        null or IQueryable => [],
-        IDictionary entries => entries.Values.Cast<object?>().SelectMany(Flatten),
-        IEnumerable items when Plan.ForTypeOf(value).HasCount => items.Cast<object?>().SelectMany(Flatten),
-        _ => ReferenceClassifier.HoldsData(value.GetType()) ? [value] : [],
-    };
 
     private bool IsSingleReference(object? value) => value is null || _isReferenceByType!.GetOrAdd(
         value.GetType(), static (type, classifier) => classifier.IsReferenceAtRunTime(type), _classifier!);

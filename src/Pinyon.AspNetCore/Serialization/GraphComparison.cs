@@ -16,12 +16,6 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
     /// <summary>The objects of the original that contain the part that is being compared.</summary>
     private readonly List<object> _ancestors = [];
 
-    /// <summary>The objects of the original that have been compared with a part of the copy.</summary>
-    private readonly List<object> _compared = [];
-
-    /// <summary>The references that are not serialized, and that lead to objects other than ancestors.</summary>
-    private List<(ComparedMember Member, object? Expected, object? Actual)>? _references;
-
     /// <summary>The objects that are equal or still being compared, in the parts that can have cycles.</summary>
     private HashSet<ObjectPair>? _visited;
 
@@ -46,7 +40,7 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
     public string? FindLostPart(object? original, object? copy)
     {
         _rootCopy = copy;
-        string? lost = Compare(original, copy, root, "its contents") ?? FindLostReference();
+        string? lost = Compare(original, copy, root, "its contents");
 
         // The copy must replace an exhausted original for the caller whose factory ran, so it may lack nothing.
         return lost ?? (_hasUnprovenItem || _lacksReference ? ExhaustedSequence : null);
@@ -61,6 +55,10 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
 
     private static bool IsUnchanged(object? before, object? after) =>
         ReferenceEquals(before, after) || (before is ValueType or string && before.Equals(after));
+
+    private static bool IsMissing(ComparedMember member, object original, object copy) =>
+        member.TryGet(original, out object? expected) && !IsEmpty(expected)
+        && member.TryGet(copy, out object? actual) && IsEmpty(actual);
 
     private static bool IsEmpty(object? value) => value is null or ICollection { Count: 0 };
 
@@ -78,7 +76,6 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
 
         RuntimeHelpers.EnsureSufficientExecutionStack();
         _ancestors.Add(original);
-        _compared.Add(original);
         string? lost = declared.IsCollection || (declared.Contract is null && actual.IsCollection)
             ? CompareCollections(original, copy, declared, name)
             : CompareObjects(original, copy, actual);
@@ -102,8 +99,7 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
     {
         foreach (ComparedMember reference in type.References)
         {
-            if (!reference.TryGet(original, out object? expected)) continue;
-            if (reference.TryGet(copy, out object? actual)) AddReference(reference, expected, actual);
+            _lacksReference = _lacksReference || IsMissing(reference, original, copy);
         }
 
         foreach (ComparedMember member in type.Members)
@@ -112,7 +108,7 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
             if (!member.TryGet(copy, out object? actual)) return member.Name;
             if (member.IsReference(expected) && member.IsReference(actual))
             {
-                AddReference(member, expected, actual);
+                _lacksReference |= IsEmpty(actual) && !IsEmpty(expected);
                 continue;
             }
 
@@ -123,31 +119,6 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
                 : !ChangesByItself(original, member, expected);
             bool isCoveredByEquals = member.IsInternalDetail && type.DefinesEquality && original.Equals(copy);
             if (isData && !isCoveredByEquals) return lost;
-        }
-
-        return null;
-    }
-
-    private void AddReference(ComparedMember member, object? expected, object? actual)
-    {
-        _lacksReference |= IsEmpty(actual) && !IsEmpty(expected);
-        if (expected is null || _ancestors.Contains(expected, ReferenceEqualityComparer.Instance)) return;
-        if (member.GetReferencedObjects(expected).Any()) (_references ??= []).Add((member, expected, actual));
-    }
-
-    // A reference may be missing if its objects are elsewhere in the copy, which is known only at the end. Any other
-    // reference is data, which the copy's constructor or setters must have created again.
-    private string? FindLostReference()
-    {
-        if (_references is null) return null;
-        var copied = new HashSet<object>(_compared, ReferenceEqualityComparer.Instance);
-
-        // Comparing a reference can add further ones.
-        for (int i = 0; i < _references.Count; i++)
-        {
-            (ComparedMember member, object? expected, object? actual) = _references[i];
-            if (member.GetReferencedObjects(expected).All(copied.Contains)) continue;
-            if (Compare(expected, actual, member.Plan, member.Name) is not null) return member.Name;
         }
 
         return null;

@@ -39,12 +39,6 @@ public sealed partial class EqualCopyTests
         ["ignored member with a default"] = Case(new Customer { Home = { Street = "Elm" } }),
         ["ignored member in a lazy sequence"] =
             Case(new[] { Enumerable.Range(1, 2).Select(i => new Ignored<int> { Value = i }) }),
-        ["ignored entity"] = Ignoring(new Product { Id = 1 }),
-        ["ignored entity with a key attribute"] = Ignoring(new Region { Code = "north" }),
-        ["ignored entities"] = Ignoring<ICollection<Product>>([new() { Id = 1 }]),
-        ["ignored entity as an object"] = Ignoring<object>(new Product { Id = 1 }),
-        ["ignored navigation with a foreign key"] = Case(new Customer { CountryCode = "no", Country = new("no") }),
-        ["ignored parent outside the value"] = Case(new Customer { Referrer = new() }),
         ["private number"] = Case(new Private<int>().Set(1)),
         ["private list"] = Case(new Private<List<int>>().Set([1])),
         ["private entities"] = Case(new Private<List<Product>>().Set([new()])),
@@ -67,7 +61,12 @@ public sealed partial class EqualCopyTests
     {
         ["ignored null"] = Ignoring<string?>(null),
         ["ignored member with its default"] = Case(new Customer()),
-        ["ignored parent"] = Case(Customer.CreateOwnReferrer()),
+        ["ignored entity"] = Ignoring(new Product { Id = 1 }),
+        ["ignored entity with a key attribute"] = Ignoring(new Region { Code = "north" }),
+        ["ignored entities"] = Ignoring<ICollection<Product>>([new() { Id = 1 }]),
+        ["ignored entity as an object"] = Ignoring<object>(new Product { Id = 1 }),
+        ["ignored navigation with a foreign key"] = Case(new Customer { CountryCode = "no", Country = new("no") }),
+        ["ignored parent"] = Case(new Customer { Referrer = new() { Home = { Street = "Elm" } } }),
         ["ignored delegate"] = Ignoring<Action>(() => { }),
         ["private service"] = Case(new Private<ILogger>().Set(NullLogger.Instance)),
         ["private lock"] = Case(new Private<object>().Set(new())),
@@ -108,8 +107,7 @@ public sealed partial class EqualCopyTests
             async trio =>
             {
                 (await Case(new Customer { Home = { Street = "Elm" } })(trio)).ShouldBeFalse();
-                (await Case(new Customer { CountryCode = "no", Country = new("no") })(trio)).ShouldBeFalse();
-                (await Case(Customer.CreateOwnReferrer())(trio)).ShouldBeTrue();
+                (await Case(new Customer { CountryCode = "no", Country = new("no") })(trio)).ShouldBeTrue();
             },
             more: pinyon => _ = isGenerated
                 ? pinyon.AddJsonContext(CustomerJson.Default)
@@ -118,7 +116,7 @@ public sealed partial class EqualCopyTests
     [Fact]
     public void The_caller_whose_factory_ran_receives_its_object_and_can_change_it() => Trio.Run(async trio =>
     {
-        var loaded = new Customer { CountryCode = "no" };
+        var loaded = new Customer { CountryCode = "no", Country = new("no") };
 
         Customer received = await trio.A.GetOrCreateAsync(Key, _ => ValueTask.FromResult(loaded));
         received.CountryCode = "se";
@@ -256,13 +254,6 @@ public sealed partial class EqualCopyTests
 
         [JsonExtensionData]
         public Dictionary<string, object>? Rest { get; set; }
-
-        public static Customer CreateOwnReferrer()
-        {
-            var customer = new Customer();
-            customer.Referrer = customer;
-            return customer;
-        }
 
         [OnDeserializing]
         private void Initialize(StreamingContext context) => Home = new("");

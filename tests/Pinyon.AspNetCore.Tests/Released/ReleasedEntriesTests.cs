@@ -1,5 +1,8 @@
 using System.Text.Json;
 using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Hosting.Internal;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Released;
@@ -119,7 +122,8 @@ public sealed class ReleasedEntriesTests
         void Configure(PinyonBuilder pinyon) => pinyon
             .AddHybridCache(options => options.TrackDependencies = tracksDependencies)
             .AddTypedGroup<Tree>("trees")
-            .AddDistributedCache();
+            .AddDistributedCache()
+            .Services.AddSingleton<IHostEnvironment>(new HostingEnvironment { ApplicationName = "Shop" });
     }
 
     /// <summary>An entry of a group, with its key and its value in hexadecimal.</summary>

@@ -53,7 +53,7 @@ internal sealed class PayloadSerializer(
 
             // Other members of the same type are expected during a deployment, like another schema version.
             bool isSameType = isReadable && IsSameType(header, codec, found.ContentType, bytes);
-            if (isReadable && !isSameType && header.TypeId != codec.TypeId)
+            if (isReadable && !isSameType && !codec.IsOwnType(header.TypeId))
             {
                 events.Report(HybridCacheEventKind.TypeMismatch, call.KeyText, call.Tags);
                 return null;
@@ -169,7 +169,7 @@ internal sealed class PayloadSerializer(
 
     /// <summary>Returns whether a call's object is cached under a marker. If not, its value replaces it.</summary>
     public bool Accepts<T>(HybridCall call, EntryMarker marker) =>
-        call.IsLocalOnly || marker.Header.TypeId == codecs.GetCodec<T>().TypeId;
+        call.IsLocalOnly || codecs.GetCodec<T>().IsOwnType(marker.Header.TypeId);
 
     // Appends a value to the payload, and returns its loss, or the copy that has to replace a consumed original.
     private CheckedCopy<T> WriteValue<T>(
@@ -265,7 +265,7 @@ internal sealed class PayloadSerializer(
 
     private static bool IsSameType<T>(
         in PayloadHeader header, ValueCodec<T> codec, string? contentType, ReadOnlyMemory<byte> bytes) =>
-        header.IsNull ? header.TypeId == codec.TypeId : codec.CanRead(header.TypeId, contentType, bytes);
+        header.IsNull ? codec.IsOwnType(header.TypeId) : codec.CanRead(header.TypeId, contentType, bytes);
 
     private static bool IsSameFormat<T>(in PayloadHeader header, ValueCodec<T> codec) =>
         header.FormatId == codec.FormatId && (!header.IsNull || default(T) is null);
