@@ -7,7 +7,7 @@ using Pinyon.Values;
 
 namespace Pinyon.Tests.Invalidation;
 
-/// <summary>Checks the tag removals that return after their first round, while their commits are late or lost.</summary>
+/// <summary>Checks the tag removals that return after one round, while their commits are late or lost.</summary>
 public sealed class OneRoundRemovalTests
 {
     private const string Pages = "pages";
@@ -172,13 +172,17 @@ public sealed class OneRoundRemovalTests
     {
         CacheKey moving = ChangingCluster.KeyOf(("abc", 'b'), ("abcd", 'd'));
         await cluster.SetAsync('a', moving, "old");
-        DelayCommits(cluster, 600_000);
+        DelayCommits(cluster, 2500);
         (await RemoveAsync(cluster, 'a', "tag")).ShouldBeTrue();
 
         cluster.Start("d", "abcd");
         await cluster.ChangeAsync("abcd");
+        await cluster.PassAsync(500);
 
+        cluster['d'].Views.Current.IsServing(moving.Slot).ShouldBeTrue();
         (await cluster.GetAsync('d', moving)).ShouldBeNull();
+        await cluster.PassAsync(2200);
+        cluster.On('d').Api.L2.Watermarks.ToArray().ShouldBe(cluster.On('a').Api.L2.Watermarks.ToArray());
     });
 
     [Theory]
@@ -222,6 +226,7 @@ public sealed class OneRoundRemovalTests
 
         results.ShouldAllBe(isRemoved => isRemoved);
         prepares.ShouldBe(2);
+        await cluster.PassAsync(10);
         cluster.On('c').Statistics.TagWatermarks.ShouldBe(60);
     });
 
