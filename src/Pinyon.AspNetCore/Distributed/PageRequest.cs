@@ -3,14 +3,15 @@ using Microsoft.AspNetCore.OutputCaching;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.FrontEnds;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Distributed;
 
 /// <summary>The state of one request that passes the output cache middleware.</summary>
 /// <param name="context">The middleware's state of the request.</param>
-/// <param name="startVersion">A version from before the endpoint has read anything.</param>
-internal sealed class PageRequest(OutputCacheContext context, ulong startVersion)
+/// <param name="l2">The group of the output cache.</param>
+internal sealed class PageRequest(OutputCacheContext context, L2Cache l2)
 {
     /// <summary>A secret, so that no client can make a part of its URL look like a mark.</summary>
     private static readonly string MarkPrefix = Guid.NewGuid().ToString("N").ToUpperInvariant();
@@ -19,7 +20,8 @@ internal sealed class PageRequest(OutputCacheContext context, ulong startVersion
 
     public OutputCacheContext Context => context;
 
-    public ulong StartVersion => startVersion;
+    /// <summary>A version from before the endpoint has read anything.</summary>
+    public ulong StartVersion { get; private set; } = l2.NextVersion();
 
     /// <summary>Whether <see cref="MarkKey"/> was called.</summary>
     public bool IsMarked => _mark is not null;
@@ -55,6 +57,16 @@ internal sealed class PageRequest(OutputCacheContext context, ulong startVersion
         if (start >= 0) key = key.Remove(start, _mark!.Length);
         return start >= 0;
     }
+
+    /// <summary>Lets the page be stored despite the removals that ended while the request looked it up.</summary>
+    public void BeginRendering()
+    {
+        if (Reads?.Combine() is null or { Tags: [] }) StartVersion = l2.NextVersion();
+    }
+
+    /// <summary>Returns whether this node knows of a removal that has overtaken the page.</summary>
+    public bool IsRemoved(IEnumerable<string> ownTags) => l2.Watermarks.MayBeSuperseded(StartVersion)
+        && l2.Watermarks.IsSuperseded(StartVersion, key: default, TagList.Encode(GetTags(ownTags)));
 
     /// <summary>Returns the tags to store: the inherited ones, and those that the policies have set.</summary>
     public string[] GetTags(IEnumerable<string> own) => TagList.Fit([.. KeyNormalizer.ToTags(own), .. Inherited.Tags]);

@@ -7,7 +7,6 @@ using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.FrontEnds;
-using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Distributed;
 
@@ -48,7 +47,7 @@ internal sealed class PageTrackingPolicy(L2Cache l2, IServiceProvider services, 
         IFeatureCollection features = context.HttpContext.Features;
         features.Get<PageRequest>()?.Flight?.Dispose();
 
-        var page = new PageRequest(context, l2.NextVersion());
+        var page = new PageRequest(context, l2);
         features.Set(page);
         Current.Value = page;
         if (Store is PinyonOutputCacheStore store && ReportsItsEnd(context.HttpContext))
@@ -86,7 +85,7 @@ internal sealed class PageTrackingPolicy(L2Cache l2, IServiceProvider services, 
         bool isExpired = page.Inherited.ExpiresAt <= now || _freshness?.Allows(page.Inherited.Reads, now) is false;
 
         // The middleware would share an unmarked response with the requests that arrived after its removal.
-        bool isUnshareable = !page.IsMarked && IsRemoved(page, context.Tags);
+        bool isUnshareable = !page.IsMarked && page.IsRemoved(context.Tags);
         if (isExpired || isUnshareable) context.AllowCacheStorage = false;
         return default;
     }
@@ -94,10 +93,6 @@ internal sealed class PageTrackingPolicy(L2Cache l2, IServiceProvider services, 
     // A context without a web server, as in a unit test, runs no callback that could release the waiting requests.
     private static bool ReportsItsEnd(HttpContext context) =>
         context.Features.Get<IHttpResponseFeature>()?.GetType() != typeof(HttpResponseFeature);
-
-    private bool IsRemoved(PageRequest page, IEnumerable<string> tags) =>
-        l2.Watermarks.MayBeSuperseded(page.StartVersion)
-        && l2.Watermarks.IsSuperseded(page.StartVersion, key: default, TagList.Encode(page.GetTags(tags)));
 
     /// <summary>The policy that turns tracking off for an endpoint.</summary>
     internal sealed class OptOut : IOutputCachePolicy

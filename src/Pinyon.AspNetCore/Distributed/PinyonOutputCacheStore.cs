@@ -107,8 +107,12 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
             }
 
             PageFlightResult result = await Flights.JoinOrStartAsync(key, request, cancellationToken);
-            if (result.MustRender) failure?.Throw();
-            if (result.MustRender || result.Page is not null) return result.Page;
+            if (result.Page is not null) return result.Page;
+            if (!result.MustRender) continue;
+
+            request.BeginRendering();
+            failure?.Throw();
+            return null;
         }
     }
 
@@ -143,6 +147,9 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
         PageRequest? request,
         CancellationToken cancellationToken)
     {
+        // An owner that has just joined or returned may not know of the removal yet.
+        if (request?.IsRemoved(tags.ToArray()) is true) return default;
+
         long now = group.Api.L2.EntryTime.Now;
         long remaining = (request?.Inherited.ExpiresAt ?? long.MaxValue) - now;
         var entry = new CacheValue

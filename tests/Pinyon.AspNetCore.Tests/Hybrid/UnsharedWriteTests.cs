@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
@@ -20,5 +21,20 @@ public sealed class UnsharedWriteTests
             await trio.B.RemoveAsync(Trio.Key);
 
             (await trio.A.TryGetAsync<string>(Trio.Key, options)).Found.ShouldBe(!isLocalOnly);
+        });
+
+    [Fact]
+    public void A_value_that_follows_a_tag_removal_is_kept_while_the_last_round_is_under_way() =>
+        VirtualCluster.Run(3, pinyon => pinyon.AddHybridCache(), async cluster =>
+        {
+            var options = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCacheWrite };
+            PinyonHybridCache late = cluster.Nodes[1].Get<PinyonHybridCache>();
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+            cluster.Delay(cluster.Nodes[1], TimeSpan.FromMilliseconds(20));
+            await cluster.Nodes[0].Get<HybridCache>().RemoveByTagAsync("tag");
+
+            await late.SetAsync("key", "own", options, ["tag"]);
+
+            (await late.TryGetAsync<string>("key", options)).Value.ShouldBe("own");
         });
 }

@@ -1,9 +1,7 @@
-using Pinyon.Advanced;
 using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
-using Pinyon.Values;
 
 namespace Pinyon.Tests.Invalidation;
 
@@ -74,6 +72,21 @@ public sealed class OneRoundRemovalTests
             await cluster.SetAsync(writer, KeyAtB, "new");
 
             await cluster.PassAsync(200);
+            (await cluster.GetAsync('a', KeyAtB)).ShouldBe("new");
+        },
+        fastMember: "c");
+
+    [Fact]
+    public void The_load_of_a_new_key_that_follows_a_removal_is_stored() => Run(
+        async cluster =>
+        {
+            DelayCommits(cluster, 2);
+            (await RemoveAsync(cluster, 'a', "tag")).ShouldBeTrue();
+
+            GetOrLeaseResult miss = await cluster.On('b').GetOrLeaseAsync(KeyAtB, TimeSpan.FromSeconds(30));
+            var value = new CacheValue("new"u8.ToArray()) { Tags = ["tag"] };
+            await cluster.On('b').TrySetAsync(KeyAtB, value, WriteCondition.IfLeased(miss.Lease!.Value));
+
             (await cluster.GetAsync('a', KeyAtB)).ShouldBe("new");
         },
         fastMember: "c");
@@ -199,6 +212,49 @@ public sealed class OneRoundRemovalTests
         await cluster.PassAsync(1);
 
         (await RemoveAsync(cluster, 'a', "tag")).ShouldBeFalse();
+    });
+
+    [Fact]
+    public void A_commit_is_sent_again_after_a_broken_connection() => Run(async cluster =>
+    {
+        int commits = 0;
+        cluster.Transport.BeforeDelivery = (member, request) =>
+            member.Name is "c" && request.Operation is PeerOperation.CommitRemoval && ++commits == 1
+                ? throw new PeerException(PeerFailure.Unreachable, "The connection was reset.")
+                : default;
+        (await RemoveAsync(cluster, 'a', "tag")).ShouldBeTrue();
+
+        await cluster.SetAsync('a', KeyAtB, "new");
+        await cluster.PassAsync(20_000);
+
+        (await cluster.GetAsync('a', KeyAtB)).ShouldBe("new");
+    });
+
+    [Fact]
+    public void A_slow_member_makes_no_other_member_repeat_the_removal() => Run(async cluster =>
+    {
+        int repetitions = 0;
+        cluster.Transport.BeforeDelivery = (member, request) =>
+        {
+            if (request.Operation is PeerOperation.AnnounceRemoval) repetitions++;
+            return member.Name is "c" && IsRemoval(request) ? new(cluster.PassAsync(7000)) : default;
+        };
+
+        (await RemoveAsync(cluster, 'a', "tag")).ShouldBeFalse();
+
+        await cluster.PassAsync(30_000);
+        repetitions.ShouldBe(0);
+    });
+
+    [Fact]
+    public void After_a_refusal_further_removals_add_no_watermarks_for_a_while() => Run(async cluster =>
+    {
+        cluster.SetAt('c', "abcd");
+        await cluster.PassAsync(1);
+
+        for (int i = 0; i < 10; i++) (await RemoveAsync(cluster, 'a', $"tag-{i}")).ShouldBeFalse();
+
+        cluster.On('b').Statistics.TagWatermarks.ShouldBe(1);
     });
 
     [Fact]

@@ -34,6 +34,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
         if (item is not null && !call.WritesCluster)
         {
+            await _tiers.L2.WaitForRemovalsAsync(lifetime.Tags);
             components.Flights.DetachAndWrite(
                 call.KeyText, () => _tiers.StorePrivate(call, entry!, lifetime, _tiers.L2.NextVersion()));
         }

@@ -248,7 +248,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
         version = info.Version;
         ReadOnlySpan<byte> tags = info.IsMarked ? EntryPrefix.Read(stored).Tags : default;
-        return watermarks.IsInvalidated(version, entry.Key, slot, tags) && !Prepared.Affects(tags);
+        return watermarks.IsInvalidated(version, entry.Key, slot, tags: default)
+            || watermarks.IsInvalidatedByTag(version, tags);
     }
 
     private ReadStatus ReadUnderLock(in KeySpan key, long now, ref EntryBuffer buffer)

@@ -344,8 +344,10 @@ internal sealed class InvalidationWatermarks
     /// Returns whether a clear, or a removal by tag or prefix, has invalidated an entry. Ignores the per-slot version
     /// thresholds (slot watermarks), which invalidate entries on this node only.
     /// </summary>
+    /// <remarks>The prepared removals are read first, because each raises its watermarks before it ends.</remarks>
     public bool IsCleared(ulong version, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags = default) =>
-        version <= Group || _prefixes.Covers(key, version) || IsInvalidatedByTag(version, tags);
+        version <= Group || _prefixes.Covers(key, version)
+        || Prepared.Hides(version, tags) || IsInvalidatedByTag(version, tags);
 
     /// <summary>Returns false if <see cref="IsSuperseded"/> is false for every key and all tags.</summary>
     public bool MayBeSuperseded(ulong version) => !Prepared.IsEmpty || version <= Highest;
@@ -361,12 +363,10 @@ internal sealed class InvalidationWatermarks
         Prepared.Affects(tags)
         || version <= Expired || IsCleared(version, key.Bytes.Span, tags) || _forgottenTags.MayCover(version, tags);
 
-    private bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
+    /// <summary>Returns whether a tag's watermark invalidates an entry. Ignores the prepared removals.</summary>
+    public bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
     {
         if (tags.IsEmpty) return false;
-
-        // Read the prepared removals first, because each raises its final watermark before it ends.
-        if (Prepared.Hides(version, tags)) return true;
         foreach (ulong tag in new TagHashEnumerator(tags))
         {
             if (tag == TagList.AnyHash && version <= Volatile.Read(ref _anyTag)) return true;

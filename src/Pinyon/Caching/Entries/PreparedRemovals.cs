@@ -70,10 +70,21 @@ internal sealed class PreparedRemovals
         }
     }
 
-    /// <summary>Returns a task that completes when a removal has ended.</summary>
-    public Task WaitAsync(PreparedRemoval removal)
+    /// <summary>Waits until some of the present removals have ended, or are overdue.</summary>
+    /// <remarks>A removal that is prepared later does not matter, because its caller has not returned yet.</remarks>
+    public async ValueTask WaitAsync(
+        Predicate<PreparedRemoval> isAwaited, long maxMilliseconds, NodeContext node, CancellationToken token)
     {
-        lock (_lock) return _removals.Contains(removal) ? (removal.Waiters ??= new()).Task : Task.CompletedTask;
+        long end = node.Time.Now + maxMilliseconds;
+        foreach (PreparedRemoval removal in _removals)
+        {
+            var wait = TimeSpan.FromMilliseconds(Math.Min(removal.AwaitedUntil, end) - node.Time.Now);
+            if (wait <= TimeSpan.Zero || !isAwaited(removal)) continue;
+
+            Task ended;
+            lock (_lock) ended = _removals.Contains(removal) ? (removal.Waiters ??= new()).Task : Task.CompletedTask;
+            await ended.CompletesWithinAsync(wait, node.TimeProvider, token);
+        }
     }
 
     public bool ContinuesWatch()

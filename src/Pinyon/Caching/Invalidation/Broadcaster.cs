@@ -229,9 +229,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             request.Items, item => item with { Detail = InvalidationRound.Of(item) with { Relay = relay } }),
     };
 
-    /// <summary>Returns the deadline of a round that starts now.</summary>
-    /// <remarks>A clear keeps to the request timeout, because transactions wait between its rounds.</remarks>
-    public Deadline StartRound(PeerRequest request, TimeSpan timeout)
+    // A clear keeps to the request timeout, because transactions wait between its rounds.
+    private Deadline StartRound(PeerRequest request, TimeSpan timeout)
     {
         bool isClear = request.Operation is PeerOperation.Clear;
         return Deadline.After(isClear || timeout > MinRoundTimeout ? timeout : MinRoundTimeout, node.TimeProvider);
@@ -338,7 +337,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private bool IsRelevant(MemberFailure failure) => views.CurrentAndDepartingLinks.Contains(failure.Link);
 
     /// <summary>Sends one round's request to a member, and returns its outcome, or null if it is down.</summary>
-    public async ValueTask<ItemOutcome?> SendAsync(
+    private async ValueTask<ItemOutcome?> SendAsync(
         MemberLink link, PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
     {
         // An attempt that is sent just before a ping marks the member as down would have to be waited out.

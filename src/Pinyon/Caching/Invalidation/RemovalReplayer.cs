@@ -86,7 +86,11 @@ internal sealed class RemovalReplayer(
     public Task StartTogether(Func<Task> start) => router.LocalGroup.Invalidator.TagBatcher.StartTogether(start);
 
     /// <inheritdoc cref="TagRemovalBatcher.AllowOverlap"/>
-    public void AllowOverlap() => router.LocalGroup.Invalidator.TagBatcher.AllowOverlap();
+    public void AllowOverlap()
+    {
+        Group.Invalidator.TagBatcher.AllowOverlap();
+        _coordinator.AllowOverlap();
+    }
 
     /// <summary>Removes a key in the background, because a failed write may have left its old value.</summary>
     public void RemoveLater(CacheKey key) => Enqueue(new PendingRemoval(PeerOperation.Delete, key));

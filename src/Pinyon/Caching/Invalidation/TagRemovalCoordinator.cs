@@ -13,8 +13,8 @@ namespace Pinyon.Invalidation;
 /// thread-safe.
 /// </summary>
 /// <remarks>
-/// A removal whose sender fails is repeated, which can also remove a later write. So use this class only for entries
-/// that can be computed again.
+/// A member that receives no commit repeats the removal, which can also remove a later write. So use this class only
+/// for entries that can be computed again.
 /// </remarks>
 /// <param name="group">The first group of each removal.</param>
 /// <param name="broadcaster">The broadcaster of that group.</param>
@@ -40,7 +40,21 @@ internal sealed class TagRemovalCoordinator(
     //
     // The second point holds across groups too, so a page and the entries from which it was built are removed together.
 
+    /// <summary>
+    /// How long removals avoid this class after one that was not confirmed, in milliseconds. The cause often lasts, and
+    /// may be a member that delays removals because it cannot sweep them fast enough.
+    /// </summary>
+    private const int PauseAfterRefusal = 1000;
+
+    private static readonly TimeSpan PrepareTimeout = TimeSpan.FromMilliseconds(PreparedRemoval.MaxWait);
+
+    /// <summary>How long a commit is sent again, which is less than a member waits for it.</summary>
+    private static readonly TimeSpan CommitTimeout = TimeSpan.FromSeconds(2);
+
+    private static readonly TimeSpan CommitRetryDelay = TimeSpan.FromMilliseconds(100);
+
     private readonly ConcurrentDictionary<string, TagRemovalBatcher> _batchersByGroups = new(StringComparer.Ordinal);
+    private long _pausedUntil;
 
     /// <summary>Removes the entries that have any of the tags, if all members are up and agree.</summary>
     /// <param name="tags">The tags.</param>
@@ -58,36 +72,42 @@ internal sealed class TagRemovalCoordinator(
             return false;
         }
 
-        using RequestMeasurement? watch = node.Meter.StartRequest(PeerOperation.RemoveTag, group.Name);
         string[] names = Array.ConvertAll(furtherGroups, static each => each.Name);
         TagRemovalBatcher batcher =
             _batchersByGroups.GetOrAdd(string.Join('\n', names), static (_, time) => new(time), node.TimeProvider);
-        bool isRemoved = await batcher.TryRemoveAsync(
+        return await batcher.TryRemoveAsync(
             Array.ConvertAll(keys, static key => StableHash.Of(key.Bytes.Span)),
             furtherTags => TryRunAsync(keys[0], furtherTags, [group, .. furtherGroups], names),
             views.OldViewTimeout,
             CancellationToken.None);
-        if (watch is not null) watch.Result = RequestMeasurement.Done;
-        return isRemoved;
+    }
+
+    /// <inheritdoc cref="TagRemovalBatcher.AllowOverlap"/>
+    public void AllowOverlap()
+    {
+        foreach (TagRemovalBatcher batcher in _batchersByGroups.Values) batcher.AllowOverlap();
     }
 
     private static bool CanPrepare(MemberLink link) =>
         link.State is LinkState.Open && link.Understands(RemovalStep.ProtocolVersion);
 
-    private bool IsHealthy(IReadOnlyList<MemberLink> links) => views.LocalState.StartGate.IsOpen
+    private bool IsHealthy(IReadOnlyList<MemberLink> links, LocalGroup[] groups) => views.LocalState.StartGate.IsOpen
+        && node.Time.Now >= Volatile.Read(ref _pausedUntil)
         && !(node.IsClient && links.Count == 0)
         && links.All(CanPrepare)
+        && !Array.Exists(groups, static each => each.Invalidator.Pruner.IsLagging)
         && !broadcaster.FindUnlistedOwners().Any();
 
     private async Task<bool> TryRunAsync(CacheKey tag, ulong[] furtherTags, LocalGroup[] groups, string[] furtherGroups)
     {
-        MemoryBudget permits = group.Invalidator.BroadcastPermits;
         IReadOnlyList<MemberLink> links = views.CurrentAndDepartingLinks;
-        if (!IsHealthy(links) || !permits.TryReserve(1)) return false;
+        if (!IsHealthy(links, groups) || !group.Invalidator.BroadcastPermits.TryReserve(1)) return false;
 
+        using RequestMeasurement? watch = node.Meter.StartRequest(PeerOperation.RemoveTag, group.Name);
         ulong now = node.Clock.Next();
         var step = new RemovalStep(now ^ StableHash.OfName(views.Current.Self.Name), furtherTags, furtherGroups);
-        var header = new PeerHeader(views.Current.RingChecksum, now, IsRedirected: false, NotAfter: ulong.MaxValue);
+        ulong notAfter = HybridClock.Add(now, PrepareTimeout);
+        var header = new PeerHeader(views.Current.RingChecksum, now, IsRedirected: false, notAfter);
         var request = new PeerRequest(PeerOperation.PrepareRemoval, group.Name, header, [new(tag) { Detail = step }]);
         var participant = new TagRemovalParticipant(groups, views, node);
         long startedAt = node.Time.Now;
@@ -99,47 +119,69 @@ internal sealed class TagRemovalCoordinator(
         }
         finally
         {
-            node.Tasks.Observe(commit = CommitAsync());
+            node.Tasks.Observe(commit = CommitAsync(participant, links, request));
         }
 
-        // After a slow first phase, the members may no longer let requests wait.
+        // After a slow first phase, the members may soon stop letting requests wait.
         if (isPrepared && node.Time.Now - startedAt > PreparedRemoval.MaxWait / 2) await commit;
+        if (!isPrepared) Volatile.Write(ref _pausedUntil, node.Time.Now + PauseAfterRefusal);
+        if (watch is not null) watch.Result = RequestMeasurement.Done;
         return isPrepared;
-
-        // Every reply has advanced this node's clock to its sender's. A member that misses the commit repeats the
-        // removal.
-        async Task CommitAsync()
-        {
-            try
-            {
-                ulong watermark = node.Clock.Next();
-                PeerRequest final = request with
-                {
-                    Operation = PeerOperation.CommitRemoval,
-                    Header = header with { Clock = watermark },
-                    Items = [new(tag) { Detail = step with { Watermark = watermark } }],
-                };
-                participant.Commit(final);
-                await Task.WhenAll(links
-                    .Where(static link => link.Understands(RemovalStep.ProtocolVersion))
-                    .Select(link => link.TrySendAsync(final, views.OldViewTimeout)));
-            }
-            finally
-            {
-                permits.Release(1);
-            }
-        }
     }
 
     private async Task<bool> PrepareAsync(
         TagRemovalParticipant participant, IReadOnlyList<MemberLink> links, PeerRequest request)
     {
         Task<bool> local = participant.PrepareAsync(request).AsTask();
-        Deadline deadline = broadcaster.StartRound(request, views.OldViewTimeout);
-        ItemOutcome?[] outcomes = await new RemovalAnnouncer(group, views, node).WhenAllAsync(
-            links, link => broadcaster.SendAsync(link, request, deadline, node.Tasks.Stopping).AsTask());
+        bool[] areConfirmed = await new RemovalAnnouncer(group, views, node).WhenAllAsync(links, TrySendAsync);
         return await local
-            && Array.TrueForAll(outcomes, static each => each is { Error: null, Result.Status: PeerStatus.Ok })
+            && !areConfirmed.Contains(false)
             && views.Current.RingChecksum == request.Header.RingChecksum;
+
+        async Task<bool> TrySendAsync(MemberLink link)
+        {
+            try
+            {
+                PeerReply reply = await link.SendAsync(request, PrepareTimeout, node.Tasks.Stopping);
+                return reply.Results is [{ Status: PeerStatus.Ok }];
+            }
+            catch (PeerException)
+            {
+                return false;
+            }
+        }
+    }
+
+    // Ends the permit of the removal. Every reply to the first phase has advanced this node's clock to its sender's.
+    private async Task CommitAsync(
+        TagRemovalParticipant participant, IReadOnlyList<MemberLink> links, PeerRequest first)
+    {
+        ulong watermark = node.Clock.Next();
+        PeerItem item = first.Items[0];
+        PeerRequest request = first with
+        {
+            Operation = PeerOperation.CommitRemoval,
+            Header = first.Header with { Clock = watermark },
+            Items = [item with { Detail = (RemovalStep)item.Detail! with { Watermark = watermark } }],
+        };
+        var deadline = Deadline.After(CommitTimeout, node.TimeProvider);
+        try
+        {
+            participant.Commit(request);
+            await Task.WhenAll(links.Select(SendAsync));
+        }
+        finally
+        {
+            group.Invalidator.BroadcastPermits.Release(1);
+        }
+
+        async Task SendAsync(MemberLink link)
+        {
+            while (!await link.TrySendAsync(request, views.OldViewTimeout))
+            {
+                if (link.IsClosed || link.HasExited || deadline.Remaining < CommitRetryDelay) return;
+                await Task.Delay(CommitRetryDelay, node.TimeProvider, node.Tasks.Stopping);
+            }
+        }
     }
 }

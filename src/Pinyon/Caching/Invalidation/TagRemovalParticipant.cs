@@ -7,7 +7,7 @@ namespace Pinyon.Invalidation;
 
 /// <summary>
 /// Executes the two phases of a <see cref="TagRemovalCoordinator"/> on a member or a client, and completes a removal
-/// whose sender has failed between them.
+/// whose commit does not arrive.
 /// </summary>
 /// <param name="groups">The groups of the removal that this node has.</param>
 /// <param name="views">The source of the current cluster view.</param>
@@ -126,7 +126,8 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
             await Task.Delay(interval, node.TimeProvider, node.Tasks.Stopping);
             foreach (PreparedRemoval removal in prepared.All)
             {
-                if (++removal.Checks == LastCheck) node.Tasks.Observe(TakeOverAsync(removal));
+                bool isOverdue = ++removal.Checks >= LastCheck;
+                if (isOverdue && prepared.Find(removal.Id) is not null) await TakeOverAsync(removal);
             }
         }
         while (prepared.ContinuesWatch());

@@ -46,6 +46,9 @@ internal sealed class KeyReader(
         (!item.Tags.IsDefaultOrEmpty && removal.Affects(TagList.Encode(item.Tags)))
         || reader.IsAffectedBy([removal], item.Key));
 
+    /// <summary>Returns whether a read of a key would miss. Counts nothing.</summary>
+    public bool IsMissing(in CacheKey key) => reader.Peek(key).IsMissing;
+
     /// <inheritdoc cref="RemovalVersionTable.Get"/>
     public ulong GetMissVersion(ulong keyHash) => reader.Removals.Get(keyHash);
 

@@ -18,6 +18,12 @@ namespace Pinyon.Operations;
 internal sealed class OperationExecutor(
     LocalGroup group, WriteValueReceiver valueReceiver, ViewPublisher views, NodeContext node)
 {
+    /// <summary>
+    /// How long a miss waits for any prepared removal, in milliseconds. The tags of the value that follows are not
+    /// known yet, and it would not be stored if its load began below the removal's watermark.
+    /// </summary>
+    private const int MaxMissDelay = 5;
+
     private readonly ReadHandler _reads = new(group, views, node);
 
     /// <summary>Executes a request by its row in <see cref="PeerOperations"/>.</summary>
@@ -41,16 +47,18 @@ internal sealed class OperationExecutor(
     public PeerResult ReadBeforeJoin(in PeerItem item, bool loads) =>
         item.Procedure is null ? new(PeerStatus.NotFound) { IsNotLoaded = loads } : group.Atomic.ReadBeforeJoin(item);
 
-    // Waits only for the removals that are prepared now. The caller of a later one has not returned yet.
     private async ValueTask<OperationResults> ExecuteAfterRemovalsAsync(
         PeerRequest request, Caller caller, CancellationToken cancellation)
     {
         PreparedRemovals prepared = group.Watermarks.Prepared;
-        foreach (PreparedRemoval removal in prepared.All)
+        KeyReader keys = group.KeyReader;
+        await prepared.WaitAsync(
+            removal => keys.IsAffectedBy(removal, request.Items), PreparedRemoval.MaxWait, node, cancellation);
+
+        bool mayLoad = request.Operation is PeerOperation.Get or PeerOperation.AcquireLoadLease;
+        if (mayLoad && !prepared.IsEmpty && Array.Exists(request.Items, item => keys.IsMissing(item.Key)))
         {
-            var wait = TimeSpan.FromMilliseconds(removal.AwaitedUntil - node.Time.Now);
-            if (wait <= TimeSpan.Zero || !group.KeyReader.IsAffectedBy(removal, request.Items)) continue;
-            await prepared.WaitAsync(removal).CompletesWithinAsync(wait, node.TimeProvider, cancellation);
+            await prepared.WaitAsync(static _ => true, MaxMissDelay, node, cancellation);
         }
 
         return await ExecuteNowAsync(request, caller, cancellation);

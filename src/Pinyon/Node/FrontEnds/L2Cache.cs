@@ -36,6 +36,10 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     /// </summary>
     public ulong NextVersion() => node.Clock.Next();
 
+    /// <summary>Waits until the tags' prepared removals cannot invalidate a <see cref="NextVersion"/>.</summary>
+    public ValueTask WaitForRemovalsAsync(string[] tags) => Watermarks.Prepared.WaitAsync(
+        removal => removal.Affects(TagList.Encode(tags)), PreparedRemoval.MaxWait, node, CancellationToken.None);
+
     /// <inheritdoc cref="StartGate.ExtendTimeout"/>
     public TimeSpan ExtendTimeout(TimeSpan timeout) => views.LocalState.StartGate.ExtendTimeout(timeout);
 
