@@ -14,14 +14,16 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
 {
     // Nothing in a file shows that its writer has finished, so the time since the last write decides:
     //
-    //   it changed during the read, or less than MinAge   not cached
-    //   less than SettledAge                              cached for at most a tenth of that time
-    //   more                                              cached for the group's lifetime
-    //   unknown, because the time is in the future        cached for UnknownAgeLifetime, and then read again
+    //   it was written during the read               read again, and the load fails if that keeps happening
+    //   less than MinAge                             not cached
+    //   less than SettledAge                         cached for at most a tenth of that time
+    //   more                                         cached for the group's lifetime
+    //   unknown, because the time is in the future   cached for UnknownAgeLifetime, and then read again
     //
-    // The second rule is the heuristic of RFC 9111, section 4.2.2. If a writer pauses, its partial file is replaced
+    // The third rule is the heuristic of RFC 9111, section 4.2.2. If a writer pauses, its partial file is replaced
     // soon after it continues, however long the group's lifetime is. An unchanged file is not read again.
     private const int AgePerLifetime = 10;
+    private const int MaxReads = 3;
     private const int ReadChunkSize = 1 << 20;
 
     /// <summary>
@@ -70,6 +72,17 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
 
     private LoadResult Load(SafeFileHandle file, string? validator, CancellationToken cancellationToken)
     {
+        for (int read = 0; read < MaxReads; read++)
+        {
+            if (TryLoad(file, validator, cancellationToken) is { } result) return result;
+        }
+
+        return LoadResult.Failed("The file is being written. Write a temporary file instead, and rename it.");
+    }
+
+    // Returns null if the file was written during the read.
+    private LoadResult? TryLoad(SafeFileHandle file, string? validator, CancellationToken cancellationToken)
+    {
         var stamp = FileStamp.Read(file);
         if (stamp.Length > maxBytes)
         {
@@ -80,7 +93,11 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
         LoadResult result = stamp.Validator == validator
             ? LoadResult.NotModified
             : LoadResult.Found(Read(file, (int)stamp.Length, cancellationToken));
-        if (age.Duration() < MinAge || FileStamp.Read(file) != stamp) return result with { IsCacheable = false };
+
+        // A file that a rename has replaced meanwhile has another identity, but was read completely.
+        var stampAfter = FileStamp.Read(file);
+        if (stampAfter.Length != stamp.Length || stampAfter.ModifiedAt != stamp.ModifiedAt) return null;
+        if (age.Duration() < MinAge || stampAfter != stamp) return result with { IsCacheable = false };
 
         // A file of unknown age gets no validator, because a write in the same tick would not change its stamp.
         bool isAgeKnown = age > TimeSpan.Zero;

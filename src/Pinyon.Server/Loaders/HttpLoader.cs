@@ -19,6 +19,8 @@ internal sealed class HttpLoader : IDisposable
     //   other 4xx       the load fails, and the cached value is removed, except after 408 and 429
     //   anything else   the load fails, and the error message contains the status
     //
+    // An error that a proxy marks as its own says nothing about the key, so the load just fails, whatever the status.
+    //
     // After redirects, the strictest response decides how the value is cached. A response without caching headers
     // stands for the group's options, unless it is a permanent redirect, which restricts nothing.
     //
@@ -182,10 +184,23 @@ internal sealed class HttpLoader : IDisposable
         return status switch
         {
             200 => await ReadBodyAsync(response, cancellationToken),
+            _ when IsProxyError(response) => LoadResult.Failed(
+                $"A proxy responded with {status} instead of the origin. "
+                + "To reach the origin directly, add its host to no_proxy."),
             404 or 410 => LoadResult.NotFound,
             >= 400 and < 500 and not (408 or 429) => LoadResult.Refused(Describe(status)),
             _ => LoadResult.Failed(Describe(status)),
         };
+    }
+
+    // RFC 9209 defines the parameter "error" of Proxy-Status. Squid has its own header instead.
+    private static bool IsProxyError(HttpResponseMessage response)
+    {
+        if (response.Headers.Contains("X-Squid-Error")) return true;
+        if (!response.Headers.TryGetValues("Proxy-Status", out IEnumerable<string>? values)) return false;
+        return values
+            .SelectMany(value => value.Split(';', StringSplitOptions.TrimEntries))
+            .Any(parameter => parameter.StartsWith("error=", StringComparison.Ordinal));
     }
 
     // Uses the standard reason phrase, because the origin's own phrase can quote credentials from the URL.

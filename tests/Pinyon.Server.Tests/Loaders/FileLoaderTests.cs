@@ -99,7 +99,52 @@ public sealed class FileLoaderTests : IDisposable
         result.Message.ShouldBe("The file has 101 bytes, more than the 100 allowed.");
     }
 
-    private ValueTask<LoadResult> LoadAsync(CacheKey key) =>
-        new FileLoader(Path.Combine(_root, "docs"), 100, groupLifetime: null, TimeProvider.System).LoadAsync(
+    [Theory]
+    [InlineData(1, "text+")]
+    [InlineData(int.MaxValue, null)]
+    public async Task A_file_that_grows_during_its_read_is_not_returned_in_part(int writes, string? expected)
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows refuses to write a file that is being read.");
+        string path = Path.Combine(_root, "docs", "sub", "a b.txt");
+        var time = new ObservedTime(() =>
+        {
+            using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite);
+            if (writes-- > 0) file.WriteByte((byte)'+');
+        });
+
+        LoadResult result = await LoadAsync("sub/a b.txt", time);
+
+        result.Status.ShouldBe(expected is null ? LoadStatus.Failed : LoadStatus.Found);
+        Encoding.UTF8.GetString(result.Bytes.Span).ShouldBe(expected ?? "");
+    }
+
+    [Fact]
+    public async Task A_file_that_is_replaced_during_every_read_is_returned_whole()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows refuses to replace a file that is being read.");
+        string temporary = Path.Combine(_root, "temporary");
+        var time = new ObservedTime(() =>
+        {
+            File.WriteAllText(temporary, "replaced");
+            File.Move(temporary, Path.Combine(_root, "docs", "sub", "a b.txt"), overwrite: true);
+        });
+
+        LoadResult result = await LoadAsync("sub/a b.txt", time);
+
+        Encoding.UTF8.GetString(result.Bytes.Span).ShouldBe("text");
+    }
+
+    private ValueTask<LoadResult> LoadAsync(CacheKey key, TimeProvider? time = null) =>
+        new FileLoader(Path.Combine(_root, "docs"), 100, groupLifetime: null, time ?? TimeProvider.System).LoadAsync(
             key, new LoadContext("docs", isRefresh: false), TestContext.Current.CancellationToken);
+
+    /// <summary>Runs an action when the loader reads the clock, between measuring a file and reading it.</summary>
+    private sealed class ObservedTime(Action onRead) : TimeProvider
+    {
+        public override DateTimeOffset GetUtcNow()
+        {
+            onRead();
+            return base.GetUtcNow();
+        }
+    }
 }

@@ -320,6 +320,25 @@ public sealed class HttpLoaderTests : IAsyncLifetime
         await Should.ThrowAsync<OperationCanceledException>(async () => await LoadAsync("k", token: gone.Token));
     }
 
+    [Theory]
+    [InlineData(404, "Proxy-Status", "gateway; error=destination_not_found", LoadStatus.Failed)]
+    [InlineData(410, "Proxy-Status", "edge, \"a b\";details=\"x\";error=dns_error", LoadStatus.Failed)]
+    [InlineData(404, "X-Squid-Error", "ERR_DNS_FAIL 0", LoadStatus.Failed)]
+    [InlineData(404, "Proxy-Status", "gateway; received-status=404", LoadStatus.NotFound)]
+    [InlineData(404, "Via", "1.1 gateway", LoadStatus.NotFound)]
+    internal async Task An_error_of_a_proxy_does_not_count_as_a_missing_key(
+        int status, string header, string value, LoadStatus expected)
+    {
+        _respond = context =>
+        {
+            context.Response.StatusCode = status;
+            context.Response.Headers[header] = value;
+            return Task.CompletedTask;
+        };
+
+        (await LoadAsync("k")).Status.ShouldBe(expected);
+    }
+
     /// <summary>Makes the origin redirect the requests for the key k, and respond to all others with 200.</summary>
     private void RedirectKey(int status, string location) => _respond = context =>
     {
