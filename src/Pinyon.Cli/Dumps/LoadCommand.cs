@@ -10,8 +10,14 @@ internal sealed class LoadCommand : CliCommand
 {
     private readonly Argument<string> _file = new("file") { Description = "The dump, or - for standard input." };
 
+    private readonly Option<bool> _force = Switch("--force", "Load even if a lost member may have newer entries.");
+
     public LoadCommand()
-        : base("load", "Store the entries of a dump, except expired entries and existing keys.") => Add(_file);
+        : base("load", "Store the entries of a dump, except expired entries and existing keys.")
+    {
+        Add(_file);
+        Add(_force);
+    }
 
     /// <summary>The timeout is long enough for the cluster to remove a failed member.</summary>
     public override TimeSpan DefaultTimeout => TimeSpan.FromMinutes(1);
@@ -83,9 +89,8 @@ internal sealed class LoadCommand : CliCommand
             : throw new CommandException(ExitCode.Usage, $"There is no file '{path}'.");
     }
 
-    /// <summary>Throws unless the dump has the selected group, and the node has every group to be loaded.</summary>
-    private static async Task CheckGroupsAsync(
-        CommandContext context, DumpHeader header, CancellationToken cancellationToken)
+    /// <summary>Throws unless the dump has the selected group, and every group to be loaded is available.</summary>
+    private async Task CheckGroupsAsync(CommandContext context, DumpHeader header, CancellationToken cancellationToken)
     {
         IReadOnlyList<string> needed = context.SelectedGroup is { } selected ? [selected] : header.Groups;
         if (needed.Except(header.Groups).Any())
@@ -109,6 +114,18 @@ internal sealed class LoadCommand : CliCommand
                 ExitCode.Usage,
                 $"The node has no group {Quote(missing)}, or the token cannot use it. Nothing was loaded.",
                 "Add the group to the nodes, or load one group at a time with --group.");
+        }
+
+        // The keys of a lost member look missing, so the dump's entries would replace them when the member returns.
+        string[] incomplete = [.. available.Groups
+            .Where(group => needed.Contains(group.Name) && group.ReplicaCount < available.LostMemberCount)
+            .Select(group => group.Name)];
+        if (incomplete.Length > 0 && !context.Arguments.GetValue(_force))
+        {
+            throw new CommandException(
+                ExitCode.Unavailable,
+                $"A member is down or lost, and may have newer entries of {Quote(incomplete)}. Nothing was loaded.",
+                "Wait until it has returned or restarted. If it is gone for good, add --force.");
         }
 
         static string Quote(IEnumerable<string> groups) => string.Join(", ", groups.Select(group => $"'{group}'"));

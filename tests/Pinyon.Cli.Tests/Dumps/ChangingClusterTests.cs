@@ -55,6 +55,30 @@ public sealed class ChangingClusterTests : IAsyncLifetime
         _directory.GetFiles().ShouldHaveSingleItem().Name.ShouldBe("cache.dump.incomplete");
     }
 
+    [Theory]
+    [InlineData(0, false, ExitCode.Unavailable)]
+    [InlineData(0, true, ExitCode.Success)]
+    [InlineData(1, false, ExitCode.Success)]
+    internal async Task Load_stores_nothing_while_a_lost_member_may_have_newer_entries(
+        int replicas, bool isForced, ExitCode exitCode)
+    {
+        await _direct.RunAsync("dump", DumpFile);
+        await _direct.RunAsync("delete", "a");
+        TestCli cli = CreateProxy((path, json) =>
+        {
+            if (path != "/v1/groups") return;
+            json["lostMemberCount"] = 1;
+            foreach (JsonNode? group in json["groups"]!.AsArray()) group!["replicaCount"] = replicas;
+        });
+
+        CliResult result = await cli.RunAsync(isForced ? ["load", DumpFile, "--force"] : ["load", DumpFile]);
+
+        result.ExitCode.ShouldBe(exitCode);
+        bool isLoaded = exitCode is ExitCode.Success;
+        result.Error.Contains("--force", StringComparison.Ordinal).ShouldBe(!isLoaded);
+        (await _direct.RunAsync("get", "a")).ExitCode.ShouldBe(isLoaded ? ExitCode.Success : ExitCode.NotFound);
+    }
+
     [Fact]
     public async Task Dump_and_scan_say_at_once_that_the_node_has_not_joined()
     {
