@@ -22,6 +22,9 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     /// <summary>The maximum size of a command and its script for an attempt at the owner.</summary>
     public const int MaxCallBytes = 48 << 10;
 
+    /// <summary>The further work that a script's commands may do, which makes up its time slice of 2 ms.</summary>
+    private const long ExtraCommandCost = 7 * WorkMeter.SliceCost;
+
     private const int MaxAttempts = 3;
     private const int HeaderBytes = 4 + sizeof(ulong);
     private const int ShaBytes = ScriptCache.ShaLength;
@@ -117,6 +120,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     // Returns null, and has written nothing, if the script is too long or too large, or would have to wait.
     private ReadOnlyMemory<byte>? Run(ProcedureContext store, ScriptCall call, CommandArguments arguments)
     {
+        store.Meter.ExtendSlice(ExtraCommandCost);
         try
         {
             for (int attempt = 1; ; attempt++)

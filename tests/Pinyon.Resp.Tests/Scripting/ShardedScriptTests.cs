@@ -43,6 +43,22 @@ public sealed class ShardedScriptTests
         });
 
     [Fact]
+    public void A_short_script_with_many_commands_runs_at_the_owner_in_one_call() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            const string Sum = "local n = 0 for i = 1, 200 do n = n + redis.call('hget', KEYS[1], i) end return n";
+            TestClient client = cluster.Connect();
+            string[] keys = [.. Enumerable.Range(0, 8).Select(i => $"hash{i}")];
+            string fields = string.Join(' ', Enumerable.Range(1, 2_000).Select(i => $"{i} 1"));
+            foreach (string key in keys) await client.CallAsync($"HSET {key} {fields}");
+
+            // With a round trip for each command, the script would exceed its time limit.
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(50));
+
+            foreach (string key in keys) (await client.CallAsync("EVAL", Sum, 1, key)).ShouldBe(":200");
+        });
+
+    [Fact]
     public void A_flush_between_the_keys_of_a_transaction_is_refused() => RespCluster.Run(3, async cluster =>
     {
         string[] replies = await cluster.Connect().PipelineAsync(

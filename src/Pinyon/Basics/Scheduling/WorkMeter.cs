@@ -60,6 +60,9 @@ internal sealed class WorkMeter(Action? checkpoint = null)
         checkpoint();
     }
 
+    /// <summary>Lengthens the current slice, for a computation that may occupy its thread for longer anyway.</summary>
+    public void ExtendSlice(long cost) => _sliceEnd += cost;
+
     /// <summary>Lets the computation run to its end.</summary>
     public void Seal() => IsSealed = true;
 
