@@ -567,8 +567,10 @@ internal sealed class EntryStore : IDisposable
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="filter">Selects the entries to visit. Called while a shard's lock is held.</param>
     /// <param name="sink">Receives the matching entries.</param>
+    /// <param name="needsTombstones">False if the scan may skip tombstones without calling the filter.</param>
     /// <returns>The cursor for the next call, or 0 if the scan is complete.</returns>
-    public ulong Scan<TFilter, TSink>(ulong cursor, int count, long now, ref TFilter filter, ref TSink sink)
+    public ulong Scan<TFilter, TSink>(
+        ulong cursor, int count, long now, ref TFilter filter, ref TSink sink, bool needsTombstones = true)
         where TFilter : IEntryFilter, allows ref struct
         where TSink : IScanSink, allows ref struct
     {
@@ -578,7 +580,7 @@ internal sealed class EntryStore : IDisposable
         ScanBuffer buffer = Interlocked.Exchange(ref _cachedScanBuffer, null) ?? new ScanBuffer();
         do
         {
-            count -= GetShardAt(cursor).Scan(ref cursor, now, ref filter, buffer);
+            count -= GetShardAt(cursor).Scan(ref cursor, now, ref filter, buffer, needsTombstones);
             buffer.Visit(now, ref sink);
         }
         while (cursor != 0 && count > 0);
@@ -629,6 +631,24 @@ internal sealed class EntryStore : IDisposable
         }
 
         return work;
+    }
+
+    /// <summary>
+    /// Returns whether a key's shard evicts, and has lost an entry with at least the given version through eviction or
+    /// expiration.
+    /// </summary>
+    public bool MayHaveEvicted(scoped EntryKey key, ulong version) =>
+        !IsUnused && GetShard(key).MayHaveEvicted(version);
+
+    /// <summary>Returns the number of entries that have not expired, or null if only a scan can tell.</summary>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="maxWork">The limit for the call of <see cref="RemoveExpired"/> that precedes the count.</param>
+    public long? TryCountUnexpired(long now, int maxWork)
+    {
+        RemoveExpired(now, maxWork);
+        long? count = 0;
+        foreach (Shard shard in ExistingShards) count += shard.TryCountUnexpired(now);
+        return count;
     }
 
     /// <summary>

@@ -27,7 +27,7 @@ internal static class FlushCommands
         SlotMap? map = database.Session is { IsClusterMode: true } session
             ? await ClusterCommands.GetMapAsync(session)
             : null;
-        reply.WriteInteger(await database.CountAsync(slot => map is null || map.IsAnnouncedHere(slot)));
+        reply.WriteInteger(await database.CountAsync(map is null ? null : map.IsAnnouncedHere));
     }
 
     private static ValueTask FlushAsync(DatabaseView database, StoredCommand command, RespWriter reply) =>

@@ -63,8 +63,8 @@ internal sealed class DatabaseView(RespServer server, CacheGroup group, IUncommi
         bool IsLate(UncommittedKey written) => !written.IsStored || type is not null;
     }
 
-    /// <summary>Counts the keys in some slots, and all uncommitted changes.</summary>
-    public async ValueTask<long> CountAsync(Func<int, bool> includesSlot)
+    /// <summary>Counts the keys in some slots (null for all), and all uncommitted changes.</summary>
+    public async ValueTask<long> CountAsync(Func<int, bool>? includesSlot)
     {
         long stored = writes?.IsCleared is true ? 0 : await group.Api.CountInSlotsAsync(includesSlot, Closed);
         IEnumerable<UncommittedKey> written = writes?.WrittenKeys ?? [];

@@ -91,6 +91,9 @@ internal interface IEvictionPolicy
     /// <returns>The evicted entry, or 0 if the policy has no entries.</returns>
     uint Evict(long now);
 
+    /// <summary>Copies all tracked entries to a buffer that has space for them, and returns their number.</summary>
+    int CopyEntries(Span<uint> target);
+
     /// <summary>
     /// Shrinks the policy's tables if they have grown for at least twice as many entries as the policy tracks now.
     /// </summary>

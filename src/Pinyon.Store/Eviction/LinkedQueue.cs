@@ -32,6 +32,14 @@ internal sealed class LinkedQueue(PolicyEntryAccessor entries, string name)
     /// <summary>Marks all entries as idle, in constant time. Moving an entry to the front clears its mark.</summary>
     public void MarkAllIdle() => _firstIdle = Front;
 
+    /// <summary>Copies all entries to a buffer that has space for them, and returns their number.</summary>
+    public int CopyTo(Span<uint> target)
+    {
+        int count = 0;
+        for (uint entry = Front; entry != 0; entry = _entries.Next(entry)) target[count++] = entry;
+        return count;
+    }
+
     public void ClearIdleMarks() => _firstIdle = 0;
 
     public void PushFront(uint entry) => PushFront(entry, _entries.GetCharge(entry));

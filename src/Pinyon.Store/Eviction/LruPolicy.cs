@@ -59,6 +59,8 @@ internal sealed class LruPolicy(PolicyEntryAccessor entries) : IEvictionPolicy
         // The policy has no tables.
     }
 
+    public int CopyEntries(Span<uint> target) => _queue.CopyTo(target);
+
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];

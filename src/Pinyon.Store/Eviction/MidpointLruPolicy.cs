@@ -187,6 +187,8 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
 
     public void TrimExcess() => _stamps.TrimExcess();
 
+    public int CopyEntries(Span<uint> target) => _young.CopyTo(target) + _old.CopyTo(target[_young.Count..]);
+
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];

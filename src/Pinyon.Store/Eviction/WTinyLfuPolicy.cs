@@ -276,6 +276,13 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public void TrimExcess() => _sketch.TrimExcess(Math.Max(Count, _expectedEntries));
 
+    public int CopyEntries(Span<uint> target)
+    {
+        int count = 0;
+        foreach (LinkedQueue queue in _queues) count += queue.CopyTo(target[count..]);
+        return count;
+    }
+
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];

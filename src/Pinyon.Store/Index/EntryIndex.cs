@@ -228,7 +228,19 @@ internal sealed unsafe class EntryIndex
         int bits = _shardBits + GetLocalDepth(position);
         bool isStartOfRange = position << bits == 0;
         if (!isStartOfRange) count = RemoveHashesBelow(position, target[..count]);
-        position = bits == 0 ? 0 : ((position >> (64 - bits)) + 1) << (64 - bits);
+        position = GetNextRange(position, bits);
+        return count;
+    }
+
+    /// <summary>
+    /// Works like <see cref="CopyGroup"/> for all remaining groups at once, given a list of the wanted entries.
+    /// </summary>
+    /// <param name="position">A hash value. On return, the start of the next shard's hash range, or 0.</param>
+    /// <param name="references">The entries. Those that a scan has not visited yet are moved to the start.</param>
+    public int SelectRemaining(ref ulong position, Span<uint> references)
+    {
+        int count = RemoveHashesBelow(position, references);
+        position = GetNextRange(position, _shardBits);
         return count;
     }
 
@@ -280,6 +292,10 @@ internal sealed unsafe class EntryIndex
             if (!Contains(entry, _entries.ComputeHash(entry))) errors.Add($"entry {entry} cannot be found by its hash");
         }
     }
+
+    // Returns the first hash whose leading bits follow those of the given hash, or 0 if there is none.
+    private static ulong GetNextRange(ulong hash, int bits) =>
+        bits == 0 ? 0 : ((hash >> (64 - bits)) + 1) << (64 - bits);
 
     private static ulong EncodeDirectoryEntry(uint group, int buckets, int depth) =>
         group | ((ulong)buckets << BucketsShift) | ((ulong)depth << DepthShift);

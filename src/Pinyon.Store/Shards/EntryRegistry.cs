@@ -29,6 +29,12 @@ internal sealed unsafe class EntryRegistry : IDisposable
     private readonly long _initialPolicyBytes;
     private ShardCounters _counters;
 
+    /// <summary>The time by which every expired entry that has been retained is due in the timer wheel again.</summary>
+    private long _retainedUntil;
+
+    /// <summary>The highest version of any entry that was evicted or has expired.</summary>
+    private ulong _highestDroppedVersion;
+
     public EntryRegistry(in ShardLimits limits, PageSource source, SequenceLock sequence, SharedShardState shared)
     {
         _sequence = sequence;
@@ -400,6 +406,25 @@ internal sealed unsafe class EntryRegistry : IDisposable
         return work;
     }
 
+    /// <inheritdoc cref="EntryStore.MayHaveEvicted"/>
+    public bool MayHaveEvicted(ulong version) => _counters.Evicted > 0 && _highestDroppedVersion >= version;
+
+    /// <summary>Returns whether the shard may still store an entry that has expired.</summary>
+    public bool MayHaveExpired(long now) => Wheel.IsDue(now) || now < _retainedUntil;
+
+    /// <summary>
+    /// Copies the next entries of a scan that needs no tombstones, like <see cref="EntryIndex.CopyGroup"/>.
+    /// </summary>
+    public int CopyLiveEntries(ref ulong position, Span<uint> target)
+    {
+        // After mass removals, the index has little but tombstones. The eviction policy has none, and knows all other
+        // entries unless some are unevictable.
+        bool isSparse = _counters.Entries <= target.Length && Tombstones.Count > target.Length;
+        return isSparse && Policy.CopyEntries(target) == _counters.Entries
+            ? Index.SelectRemaining(ref position, target[..(int)_counters.Entries])
+            : Index.CopyGroup(ref position, target);
+    }
+
     /// <summary>Removes one expired entry or tombstone. Returns false if the timer wheel yields none.</summary>
     public bool TryRemoveExpired(long now)
     {
@@ -419,6 +444,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
         const int RetainedRetryMilliseconds = 100;
         bool hasExpired = Memory.ExpirationTime(entry) <= now;
         if (hasExpired && TryRemoveExpired(entry, Memory.ComputeHash(entry))) return true;
+        if (hasExpired) _retainedUntil = Math.Max(_retainedUntil, now + RetainedRetryMilliseconds);
         Wheel.Schedule(entry, notBefore: hasExpired ? now + RetainedRetryMilliseconds : 0);
         return false;
     }
@@ -471,6 +497,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
     // get the value after the report, and cache it without ever being told to forget it.
     private void Drop(uint entry, ulong hash, bool hasExpired)
     {
+        _highestDroppedVersion = Math.Max(_highestDroppedVersion, Memory.Version(entry));
         if (_shared.EntryDropped is not { } handler)
         {
             UnlinkAndFree(entry, hash);

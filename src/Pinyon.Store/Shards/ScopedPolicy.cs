@@ -172,6 +172,8 @@ internal sealed unsafe class ScopedPolicy(
 
     public void TrimExcess() => inner.TrimExcess();
 
+    public int CopyEntries(Span<uint> target) => inner.CopyEntries(target);
+
     /// <summary>Verifies the inner policy, and returns the evictable entries.</summary>
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {

@@ -173,7 +173,7 @@ internal sealed class Shard : IDisposable
     /// <paramref name="position"/> into <paramref name="buffer"/>, and advances the cursor to the next group.
     /// </summary>
     /// <returns>The number of entries examined, including expired entries.</returns>
-    public int Scan<TFilter>(ref ulong position, long now, ref TFilter filter, ScanBuffer buffer)
+    public int Scan<TFilter>(ref ulong position, long now, ref TFilter filter, ScanBuffer buffer, bool needsTombstones)
         where TFilter : IEntryFilter, allows ref struct
     {
         Span<uint> group = stackalloc uint[BucketGroup.MaxEntries];
@@ -181,7 +181,9 @@ internal sealed class Shard : IDisposable
         lock (_lock)
         {
             _registry.ThrowIfClosed();
-            int count = _index.CopyGroup(ref position, group);
+            int count = needsTombstones
+                ? _index.CopyGroup(ref position, group)
+                : _registry.CopyLiveEntries(ref position, group);
             _index.Prefetch(group[..count]);
             foreach (uint entry in group[..count])
             {
@@ -237,6 +239,18 @@ internal sealed class Shard : IDisposable
                 target.Add(new HotKey(key, hot.ReadsPerSecond));
             }
         }
+    }
+
+    /// <inheritdoc cref="EntryStore.MayHaveEvicted"/>
+    public bool MayHaveEvicted(ulong version)
+    {
+        lock (_lock) return _registry.MayHaveEvicted(version);
+    }
+
+    /// <summary>Returns the number of entries, or null if some of them may have expired.</summary>
+    public long? TryCountUnexpired(long now)
+    {
+        lock (_lock) return _registry.MayHaveExpired(now) ? null : _registry.Counters.Entries;
     }
 
     public void AddCountersTo(ref ShardCounters total)

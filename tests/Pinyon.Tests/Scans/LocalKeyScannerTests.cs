@@ -34,4 +34,29 @@ public sealed class LocalKeyScannerTests : IDisposable
 
         page.Count.ShouldBeInRange(Count, Count + 95);
     }
+
+    [Theory]
+    [InlineData(EvictionPolicyKind.Lru)]
+    [InlineData(EvictionPolicyKind.MidpointLru)]
+    [InlineData(EvictionPolicyKind.WTinyLfu)]
+    public void One_short_page_lists_the_few_keys_that_remain_after_many_removals(EvictionPolicyKind eviction)
+    {
+        using var store = new EntryStore(new StoreOptions { BudgetBytes = 64 << 20, Eviction = eviction });
+        var time = new MonotonicTime(new ManualTimeProvider());
+        CacheKey[] keys = [.. Enumerable.Range(0, 10_000).Select(i => new CacheKey($"key-{i}"))];
+        foreach (CacheKey key in keys) store.Write(key.StoreKey, [], new WriteOptions(1), time.Now);
+        var removal = new WriteOptions(2, ExpiresAt: time.Now + 60_000);
+        foreach (CacheKey key in keys[30..]) store.Remove(key.StoreKey, removal, time.Now);
+        var reader = new EntryReader(store, new InvalidationWatermarks(bytes: 1 << 16), time);
+        var scanner = new LocalKeyScanner(store, reader, new EntryWriter(store, reader.KeyLocks), time);
+        CacheKey[] remaining = [.. keys[..30].OrderBy(key => key.Hash)];
+
+        foreach (int skipped in (int[])[0, 17])
+        {
+            PeerScanPage page = scanner.ScanNextPage(new PeerScan(skipped == 0 ? 0 : remaining[skipped].Hash, 100));
+
+            page.NextCursor.ShouldBe(0UL);
+            page.Keys.Select(key => new CacheKey(key)).ShouldBe(remaining[skipped..], ignoreOrder: true);
+        }
+    }
 }

@@ -28,9 +28,6 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// <summary>Records the removals that leave a tombstone, or is null.</summary>
     public RemovalVersionTable? Removals { get; init; }
 
-    /// <summary>Whether the store has ever evicted an entry.</summary>
-    public bool HasEvicted => store.Statistics.Evicted > 0;
-
     /// <summary>The stamps of the missing keys that callers watch. Writing a key removes its stamp.</summary>
     public MissingKeyStamps MissingKeys { get; init; } = new(capacity: 0);
 
@@ -45,6 +42,9 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
 
     /// <inheritdoc cref="EntryStore.IsEvictable"/>
     public bool IsEvictable(long expiresAt, long timeToIdle) => store.IsEvictable(expiresAt, timeToIdle);
+
+    /// <inheritdoc cref="EntryStore.MayHaveEvicted"/>
+    public bool MayHaveEvicted(in KeySpan key, ulong version) => store.MayHaveEvicted(key.StoreKey, version);
 
     /// <summary>Stores a value together with its prefix.</summary>
     /// <param name="key">The key to write.</param>

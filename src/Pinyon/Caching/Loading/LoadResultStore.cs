@@ -12,12 +12,6 @@ namespace Pinyon.Loading;
 internal sealed class LoadResultStore(
     EntryReader reader, EntryWriter writer, ExpirationPolicy times, HybridClock clock, MonotonicTime time)
 {
-    /// <summary>
-    /// Returns whether another member may have writes of a slot that this node lacks: the owner for which this node is
-    /// the fallback node, or a replica that has taken the slot over unnoticed.
-    /// </summary>
-    public required Func<int, bool> MayMissWrites { get; init; }
-
     /// <summary>Returns a new version that is higher than all versions issued so far.</summary>
     public ulong NextVersion() => clock.Next();
 
@@ -165,7 +159,11 @@ internal sealed class LoadResultStore(
     /// later regardless of versions. That applies only if this node has seen no write or removal of the key. After one,
     /// preferring the other owner's entry could bring back the old value.
     /// </summary>
-    public bool WouldBeProvisional(in CacheKey key) => MayMissWrites(key.Slot)
-        && (reader.Peek(key) is { State: EntryState.Absent, Version: > 0 } or { IsProvisional: true }
-            || writer.HasNoEntryOrTombstone(key));
+    /// <remarks>
+    /// No node can rule out another owner: its slots may have been taken over unnoticed, or its cluster may later merge
+    /// with another one.
+    /// </remarks>
+    public bool WouldBeProvisional(in CacheKey key) =>
+        reader.Peek(key) is { State: EntryState.Absent, Version: > 0 } or { IsProvisional: true }
+        || writer.HasNoEntryOrTombstone(key);
 }

@@ -96,14 +96,12 @@ internal sealed class LocalGroup : IAsyncDisposable
         var times =
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
         Expiration = times;
-        Scans = new ScanHandler(new LocalKeyScanner(_store, reader, writer, node.EntryTime), views, node);
+        var keyCounter = new KeyCounter(_store, writer, Watermarks, sweeper, SlotMapping, node.EntryTime);
+        Scans = new ScanHandler(new LocalKeyScanner(_store, reader, writer, node.EntryTime), keyCounter, views, node);
 
         // 2. Loading, near caching and invalidation.
         FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks) : null;
-        LoadResults = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime)
-        {
-            MayMissWrites = slot => options.ReplicaCount > 0 || views.Current.IsServingAsFallback(slot),
-        };
+        LoadResults = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime);
         if (flights is not null)
         {
             Loader = new ReadThroughLoader(

@@ -47,8 +47,8 @@ internal sealed class GroupReplicator(
     // origin before the replica's version was written.
 
     /// <summary>
-    /// How long a write is retried on a new replica that does not know of its role yet. Applies only while the
-    /// replica's stream is empty.
+    /// How long a write is retried on a reachable replica that has not stored it, for example because the replica does
+    /// not know of its role yet, or its heap is full. Applies only while the replica's stream is empty.
     /// </summary>
     private static readonly TimeSpan RefusalTimeout = TimeSpan.FromMilliseconds(250);
 
@@ -175,7 +175,7 @@ internal sealed class GroupReplicator(
         return mustPause ? Task.Delay(RefusalRetryDelay, node.TimeProvider) : Task.CompletedTask;
     }
 
-    // The member gets the writes that it lacks for any other reason through its stream.
+    // The member gets the writes that are not retried through its stream.
     private void TakeRejections(ReplicaCall call, Deadline deadline, ref List<Rejection>? rejections)
     {
         for (int i = 0; i < call.Writes.Count; i++)
@@ -185,7 +185,7 @@ internal sealed class GroupReplicator(
             {
                 (rejections ??= []).Add(new Rejection(call.Writes[i], conflict.Version));
             }
-            else if (result?.Status is PeerStatus.Refused && RetriesRefusal(call.Member, deadline))
+            else if (ReplicationSender.NeedsRetry(result) && RetriesRefusal(call.Member, deadline))
             {
                 (rejections ??= []).Add(new Rejection(call.Writes[i], IsRefusal: true));
             }
@@ -202,7 +202,8 @@ internal sealed class GroupReplicator(
     {
         TimeSpan remaining = deadline.Remaining;
         bool isEarly = remaining > TimeSpan.Zero && timeout - remaining < RefusalTimeout;
-        return isEarly && Sender.FindStream(member) is { IsEmpty: true };
+        bool isReachable = views.Current.FindLink(member) is { State: not LinkState.Down };
+        return isEarly && isReachable && Sender.FindStream(member) is { IsEmpty: true };
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -282,6 +283,6 @@ internal sealed class GroupReplicator(
     /// <summary>A write that one replica has not stored.</summary>
     /// <param name="Write">The write.</param>
     /// <param name="ConflictingVersion">The replica's higher version, or 0.</param>
-    /// <param name="IsRefusal">Whether the replica was not ready for the write.</param>
+    /// <param name="IsRefusal">Whether the replica was not ready for the write, or failed to handle it.</param>
     private readonly record struct Rejection(ReplicaWrite Write, ulong ConflictingVersion = 0, bool IsRefusal = false);
 }

@@ -228,9 +228,11 @@ internal sealed class ReplicaStore(
             && writer.HasNoEntryOrTombstone(item.Key);
     }
 
-    /// <summary>Returns whether this node may have evicted another value of an incoming entry's key.</summary>
-    public bool MayHaveBeenEvicted(in PeerItem item) =>
-        !item.State!.IsRemoved && !IsUnevictable(item) && writer.HasNoEntryOrTombstone(item.Key) && writer.HasEvicted;
+    /// <summary>Returns whether this node may have evicted a newer value of an incoming entry's key.</summary>
+    public bool MayHaveBeenEvicted(in PeerItem item) => !item.State!.IsRemoved
+        && !IsUnevictable(item)
+        && writer.HasNoEntryOrTombstone(item.Key)
+        && writer.MayHaveEvicted(item.Key, item.State.Version + 1);
 
     /// <summary>Stores a tombstone with a version above every forgotten removal of a key.</summary>
     /// <param name="key">The key, for which <see cref="MayHaveBeenRemoved"/> has returned true.</param>

@@ -19,7 +19,7 @@ internal sealed class KeyLister(ClusterScanner scanner, ViewPublisher views)
     private const int DroppedPositionBits = 64 - PositionBits;
 
     /// <summary>The number of entries from which <see cref="FindRandomAsync"/> chooses.</summary>
-    private const int SampleSize = 100;
+    private const int SampleSize = 32;
 
     /// <summary>The size of the keys above which a page does not continue with the next member, in bytes.</summary>
     private const int MaxPageBytes = 256 << 10;
@@ -80,7 +80,7 @@ internal sealed class KeyLister(ClusterScanner scanner, ViewPublisher views)
     private async Task<(List<ReadOnlyMemory<byte>> Keys, ulong Next)> FindPageAsync(
         ulong cursor, CancellationToken cancellationToken)
     {
-        for (int count = SampleSize; ; count = LocalKeyScanner.MaxListedPerPage)
+        for (int count = SampleSize; ; count = Math.Min(4 * count, LocalKeyScanner.MaxListedPerPage))
         {
             (List<ReadOnlyMemory<byte>> keys, cursor, _) =
                 await ListAsync(cursor, count, pattern: default, type: null, cancellationToken);

@@ -28,20 +28,34 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     /// </summary>
     private const int MaxPageKeyBytes = 256 << 10;
 
+    /// <summary>The most entries, bucket groups and key bytes that a page may examine on a shared thread.</summary>
+    private const int MaxBriefEntries = 128;
+    private const int MaxBriefGroups = 64;
+    private const int MaxBriefKeyBytes = 32 << 10;
+
     /// <summary>
     /// Scans the next page of local entries, and returns the matching keys, entries or count, and the next position.
     /// </summary>
     /// <param name="scan">The slots, the start position, the number of entries to examine, and the key pattern.</param>
-    public PeerScanPage ScanNextPage(PeerScan scan)
+    public PeerScanPage ScanNextPage(PeerScan scan) => Scan(scan, maxSteps: int.MaxValue, maxKeyBytes: long.MaxValue)!;
+
+    /// <summary>Works like <see cref="ScanNextPage"/>, but returns null instead of doing much work.</summary>
+    public PeerScanPage? TryScanBriefly(PeerScan scan) =>
+        scan is { Count: <= MaxBriefEntries, CountOnly: false, ReturnsEntries: false }
+            ? Scan(scan, MaxBriefGroups, MaxBriefKeyBytes)
+            : null;
+
+    private PeerScanPage? Scan(PeerScan scan, int maxSteps, long maxKeyBytes)
     {
         int maxEntries = Math.Min(scan.Count, scan.CountOnly ? MaxCountedPerPage : MaxListedPerPage);
         bool isBounded = !scan.CountOnly || !scan.Pattern.IsEmpty;
-        var collector = new PageCollector(reader, scan.Slots, scan, hasNoLoader: !writer.HasLoadedEntries);
+        var collector = new PageCollector(reader, scan, maxKeyBytes, hasNoLoader: !writer.HasLoadedEntries);
         ulong position = scan.Cursor;
         do
         {
-            position = store.Scan(
-                position, isBounded ? 1 : maxEntries - collector.Examined, time.Now, ref collector, ref collector);
+            int count = isBounded ? 1 : maxEntries - collector.Examined;
+            position = store.Scan(position, count, time.Now, ref collector, ref collector, needsTombstones: false);
+            if (collector.HasGivenUp || --maxSteps < 0) return null;
         }
         while (position != 0 && collector.Examined < maxEntries && (!isBounded || !collector.IsFull));
 
@@ -97,7 +111,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
         };
     }
 
-    private struct PageCollector(EntryReader reader, SlotSet slots, PeerScan scan, bool hasNoLoader)
+    private struct PageCollector(EntryReader reader, PeerScan scan, long maxKeyBytes, bool hasNoLoader)
         : IEntryFilter, IScanSink
     {
         private readonly KeyPattern _pattern = new(scan.Pattern);
@@ -112,13 +126,16 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
 
         public readonly bool IsFull => _keyBytes >= MaxPageKeyBytes || _estimatedExportBytes >= EntryScanPage.MaxBytes;
 
+        public readonly bool HasGivenUp => _keyBytes > maxKeyBytes;
+
         // Selects the live entries of the scanned slots. This filter runs under a store lock, so the slower pattern
         // matching is left to Visit.
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
             Examined++;
             _keyBytes += key.Length;
-            return !info.IsTombstone && slots.Contains(reader.GetSlot(key)) ? 1u : 0;
+            if (info.IsTombstone || HasGivenUp) return 0;
+            return scan.Slots.Contains(reader.GetSlot(key)) ? 1u : 0;
         }
 
         public void Visit(scoped in VisitedEntry entry)

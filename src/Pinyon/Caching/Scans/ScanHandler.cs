@@ -8,8 +8,11 @@ using Pinyon.Views;
 namespace Pinyon.Scans;
 
 /// <summary>Answers a group's scan requests for the slots that this node serves. See <c>ClusterScanner</c>.</summary>
-internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, NodeContext node)
+internal sealed class ScanHandler(LocalKeyScanner scanner, KeyCounter counter, ViewPublisher views, NodeContext node)
 {
+    /// <summary>The steps in which a count may remove expired entries on a shared thread.</summary>
+    private const int MaxBriefExpirationSteps = 1_000;
+
     /// <summary>Returns a page, or a redirect or refusal if this node does not serve the request's key.</summary>
     public async ValueTask<PeerResult> HandleAsync(PeerRequest request, Deadline deadline, CancellationToken token)
     {
@@ -20,11 +23,12 @@ internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, 
             ClusterView view = views.Current;
             if (!view.IsServing(item.Key.Slot)) return FallbackWritePolicy.CreateRefusal(view, request, item.Key.Slot);
 
-            // A page is bounded, but can take tens of milliseconds.
+            // A page is bounded, but can take tens of milliseconds. A short one costs less than a change of threads.
             PeerScanPage page;
             try
             {
-                page = await node.Workers.RunAsync(_ => ScanServedSlots(view, item.Scan!), deadline, token);
+                page = ScanServedSlots(view, item.Scan!, TryScanBriefly)
+                    ?? await node.Workers.RunAsync(_ => ScanServedSlots(view, item.Scan!, ScanPage)!, deadline, token);
             }
             catch (TimeoutException)
             {
@@ -42,19 +46,27 @@ internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, 
         ulong cursor = 0;
         do
         {
-            PeerScanPage page = ScanServedSlots(views.Current, new PeerScan(cursor, pageSize) { Type = type });
+            var scan = new PeerScan(cursor, pageSize) { Type = type };
+            PeerScanPage page = ScanServedSlots(views.Current, scan, ScanPage)!;
             cursor = page.NextCursor;
             yield return page.Keys;
         }
         while (cursor != 0);
     }
 
-    private PeerScanPage ScanServedSlots(ClusterView view, PeerScan scan)
+    private PeerScanPage? TryScanBriefly(PeerScan scan) =>
+        counter.TryCount(scan, MaxBriefExpirationSteps) ?? scanner.TryScanBriefly(scan);
+
+    private PeerScanPage ScanPage(PeerScan scan) =>
+        counter.TryCount(scan, LocalKeyScanner.MaxCountedPerPage) ?? scanner.ScanNextPage(scan);
+
+    private PeerScanPage? ScanServedSlots(ClusterView view, PeerScan scan, Func<PeerScan, PeerScanPage?> getPage)
     {
         SlotSet slots = scan.Slots & view.ServedSlots;
         ulong hash = GetOwnershipHash(view.Self.Name, slots);
         bool isCursorValid = scan.OwnershipHash == 0 || scan.OwnershipHash == hash;
-        PeerScanPage page = scanner.ScanNextPage(scan with { Slots = slots, Cursor = isCursorValid ? scan.Cursor : 0 });
+        PeerScanPage? page = getPage(scan with { Slots = slots, Cursor = isCursorValid ? scan.Cursor : 0 });
+        if (page is null) return null;
         return page with
         {
             OwnershipHash = hash,
@@ -66,6 +78,6 @@ internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, 
     private ulong GetOwnershipHash(string name, SlotSet slots)
     {
         ulong process = StableHash.Of(Encoding.UTF8.GetBytes($"{node.RunId:x} {name}"));
-        return (process ^ StableHash.Of(slots.AsBytes())) | 1;
+        return (process ^ slots.Checksum) | 1;
     }
 }

@@ -22,7 +22,7 @@ internal sealed class ScanPass(SlotSet slots)
     private SlotSet LaterSlots { get; init; } = SlotSet.Empty;
 
     /// <summary>Returns the hash by which a cursor names this pass. It is equal on all nodes, and never 0.</summary>
-    public uint ComputeId() => (uint)((StableHash.Of((Slots | LaterSlots).AsBytes()) + OwnershipHash) % MaxId) + 1;
+    public uint ComputeId() => (uint)(((Slots | LaterSlots).Checksum + OwnershipHash) % MaxId) + 1;
 
     /// <summary>Returns whether the member that sent a page has started this pass again.</summary>
     public bool IsRestartedBy(PeerScanPage page) => OwnershipHash != 0 && OwnershipHash != page.OwnershipHash;

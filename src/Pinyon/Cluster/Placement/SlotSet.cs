@@ -42,6 +42,16 @@ internal sealed class SlotSet : IEquatable<SlotSet>
 
     public bool IsEmpty => Count == 0;
 
+    /// <summary>The <see cref="StableHash"/> of <see cref="AsBytes"/>, which is computed on first use.</summary>
+    public ulong Checksum
+    {
+        get
+        {
+            if (Volatile.Read(ref field) == 0) Volatile.Write(ref field, StableHash.Of(AsBytes()));
+            return field;
+        }
+    }
+
     // The result of an operator is usually empty or equal to an operand, and then needs no allocation.
 
     /// <summary>Returns the intersection of two sets.</summary>

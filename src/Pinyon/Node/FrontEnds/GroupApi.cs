@@ -101,9 +101,9 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
             IsSequential = Local.HasSingleOwner,
         };
 
-    /// <summary>Counts the keys in the given slots.</summary>
-    public ValueTask<long> CountInSlotsAsync(Func<int, bool> includesSlot, CancellationToken cancellationToken) =>
-        scanner.CountAsync(SlotSet.All.Where(includesSlot), cancellationToken);
+    /// <summary>Counts the keys in the given slots, or in all slots for null.</summary>
+    public ValueTask<long> CountInSlotsAsync(Func<int, bool>? includesSlot, CancellationToken cancellationToken) =>
+        scanner.CountAsync(includesSlot is null ? SlotSet.All : SlotSet.All.Where(includesSlot), cancellationToken);
 
     /// <summary>Creates the context of a procedure that runs synchronously if this node owns its keys.</summary>
     public ProcedureContext CreateProcedureContext(ProcedureKind kind) => ProcedureContext.Create(Procedures, kind);
