@@ -29,6 +29,12 @@ internal sealed class ItemTree(CollectionEditor editor)
 
     private const int MaxLargeRootLength = 1 << 20;
 
+    /// <summary>The number of items in a leaf above which a lookup first searches the leaf's bytes.</summary>
+    private const int MaxDecodedItems = 16;
+
+    /// <summary>The longest name for that search, whose worst case grows with the name's length.</summary>
+    private const int MaxSearchedLength = 64;
+
     /// <summary>The length of the longest leaf that a lookup drops.</summary>
     private const int MaxReloadedLength = 64 << 10;
 
@@ -145,7 +151,10 @@ internal sealed class ItemTree(CollectionEditor editor)
         TreeNode leaf = Root.IsLeaf ? Root : FindLeaf(editor.GetHash(name));
         Meter.Add(((long)SkipCost * leaf.Count) + name.Length);
         ReadOnlySpan<byte> items = leaf.Bytes;
-        int offset = 0;
+
+        // A vectorized search of the leaf's bytes rules a missing name out much faster than decoding many items.
+        bool isMissing = leaf.Count > MaxDecodedItems && name.Length <= MaxSearchedLength && items.IndexOf(name) < 0;
+        int offset = isMissing ? items.Length : 0;
         while ((uint)offset < (uint)items.Length)
         {
             // Names often share their start, so the last byte rules most of them out.

@@ -137,7 +137,7 @@ public sealed class LongCommandTests
     public void A_scan_that_waits_for_a_worker_ends_at_its_deadline() => Run(async cluster =>
     {
         using TestClient client = cluster.Connect(0);
-        client.Send("SCAN", 0);
+        client.Send("SCAN", 0, "COUNT", 1_000);
 
         await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(2_950));
         _workers.Release();

@@ -1,7 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.Invalidation;
 using Pinyon.Messages;
-using Pinyon.Placement;
 using Pinyon.Store;
 using Pinyon.Values;
 
