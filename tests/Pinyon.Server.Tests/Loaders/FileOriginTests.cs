@@ -145,14 +145,14 @@ public sealed class FileOriginTests : IDisposable
     }
 
     [Fact]
-    public async Task A_file_that_changes_while_it_is_read_is_not_cached()
+    public async Task A_file_that_changes_while_it_is_read_is_read_again()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows refuses a writer while the loader reads.");
 
         // The loader asks for the time after it has opened the file. The writer also sets an old modification time.
         _time.Interruption = () => Write("a", "a longer text");
 
-        (await LoadAsync(validator: null)).IsCacheable.ShouldBeFalse();
+        (await LoadAsync(validator: null)).Bytes.ToArray().ShouldBe("a longer text"u8.ToArray());
     }
 
     [Fact]

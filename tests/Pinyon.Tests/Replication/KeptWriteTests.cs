@@ -1,7 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
-using Pinyon.Tests.Loading;
 using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Replication;
