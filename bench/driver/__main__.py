@@ -67,7 +67,7 @@ SECTIONS = {
     "join": (join.measure, []),
     "scale": (scale.measure, ["etcd", "redis-server"]),
 }
-NATIVE_SECTIONS = {"clients", "instructions", "join", "memory", "proxy", "scale", "scripts", "shop", "workloads"}
+NATIVE_SECTIONS = {"clients", "instructions", "join", "memory", "proxy", "scale", "scripts", "workloads"}
 
 
 def parse_arguments():

@@ -4,10 +4,8 @@ import socket
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
-from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 from builds import CURRENT
@@ -32,6 +30,12 @@ MAX_WARMUP_SECONDS = 60
 # Timers that run a few times a second keep reaching the compiler's threshold for minutes.
 MAX_COMPILED_METHODS = 5
 
+# Background work has ended when all processes together use less than this share of a core for this long.
+MAX_QUIET_LOAD = 0.05
+QUIET_SECONDS = 0.1
+MAX_BACKGROUND_SECONDS = 2
+BACKGROUND_ROUND_TRIPS = 6
+
 # The time that the short form divides among its rows, and the most turns that it measures for one row.
 SHORT_SECONDS = 22
 SHORT_TURNS = 5
@@ -50,6 +54,7 @@ class Row:
     label: str
     caches: tuple[str, ...] = CACHES
     batch_size: int = 1
+    has_background_work: bool = False
 
 
 # FusionCache leaves sessions and responses to Microsoft's stores.
@@ -63,8 +68,8 @@ ROWS = {
     "output-hit": Row("Output cache hit", (PINYON, MICROSOFT)),
     "session-read": Row("Session read", (PINYON, MICROSOFT)),
     "session-write": Row("Session write", (PINYON, MICROSOFT)),
-    "remove-tags": Row("Removal of two tags"),
-    "save": Row("Save with its invalidation"),
+    "remove-tags": Row("Removal of two tags", has_background_work=True),
+    "save": Row("Save with its invalidation", has_background_work=True),
     "idle": Row("One second of an idle instance"),
 }
 
@@ -112,13 +117,27 @@ class Deployment:
         if name == "idle":
             return measure_idle([caller.process, *processes], seconds)
 
-        before, start = database_cpu_seconds(self.database), time.monotonic()
+        if ROWS[name].has_background_work:
+            return self.run_until_quiet(name, seconds, [caller.process, *processes])
+
         sample: Sample = caller.measure(name, 1, ROWS[name].batch_size, seconds, processes)
-        if name == "save":
-            used = sum(cpu - before.get(pid, 0) for pid, cpu in database_cpu_seconds(self.database).items())
-            sample["cpu"] += used / (time.monotonic() - start) / sample["rate"]
         ask(caller, "clean-up")
         return sample
+
+    def run_until_quiet(self, name: str, seconds: float, processes: list[Any]) -> Sample:
+        """Runs a row, and also counts the CPU time of the work that its calls leave to the background."""
+        def used() -> float:
+            return float(cpu_seconds(processes) + (self.database.cpu_seconds() if name == "save" else 0))
+
+        before = used()
+        sample: Sample = self.instances[0].measure(name, 1, 1, seconds, [])
+        latest, deadline = used(), time.monotonic() + MAX_BACKGROUND_SECONDS
+        while time.monotonic() < deadline:
+            time.sleep(QUIET_SECONDS)
+            previous, latest = latest, used()
+            if latest - previous < QUIET_SECONDS * MAX_QUIET_LOAD:
+                break
+        return sample | {"cpu": (latest - before) / sample["operations"]}
 
     def count_compiled_methods(self) -> int:
         return sum(int(ask(instance, "compiled")) for instance in self.instances)
@@ -126,6 +145,8 @@ class Deployment:
     def count_round_trips(self, name: str) -> int:
         """Returns the round trips for which a call waits, from its shortest time over delayed links."""
         def time_call() -> float:
+            if ROWS[name].has_background_work:  # The previous call's rounds must not delay this one.
+                time.sleep(BACKGROUND_ROUND_TRIPS * ROUND_TRIP_MS / 1000)
             return float(self.instances[0].measure(name, 1, 1, 1e-6, [])["time"])
 
         time_call()
@@ -148,16 +169,6 @@ def measure_idle(processes: list[Any], seconds: float) -> Sample:
     before, start = cpu_seconds(processes), time.monotonic()
     time.sleep(seconds)
     return {"cpu": (cpu_seconds(processes) - before) / (time.monotonic() - start) / INSTANCES}
-
-
-def database_cpu_seconds(database: Postgres) -> dict[int, float]:
-    """Returns the CPU time of each of PostgreSQL's processes."""
-    parent = database.process.pid
-    seconds = {}
-    for pid in (parent, *map(int, Path(f"/proc/{parent}/task/{parent}/children").read_text().split())):
-        with suppress(OSError):  # The process has ended.
-            seconds[pid] = cpu_seconds([SimpleNamespace(pid=pid)])
-    return seconds
 
 
 @contextmanager

@@ -8,7 +8,7 @@ import subprocess
 import time
 from contextlib import ExitStack
 
-import shop
+import shop_deployment
 from builds import CURRENT
 from postgres import Postgres
 from processes import Processes
@@ -40,7 +40,8 @@ def measure_blog(plan):
 def measure_freshness(plan):
     """Returns {subject: [sample per round]}. Each shop has its own database, so the listener sees only one subject."""
     with ExitStack() as scope:
-        probes = {LISTENER: FreshnessProbe(scope, shop.AUTOMATIC), DIRECT: FreshnessProbe(scope, shop.EMBEDDED)}
+        probes = {LISTENER: FreshnessProbe(scope, shop_deployment.LISTENER),
+                  DIRECT: FreshnessProbe(scope, shop_deployment.TAGGED)}
         return asyncio.run(take_turns(plan, probes))
 
 
@@ -65,15 +66,13 @@ class FreshnessProbe:
     """Starts a shop, changes its prices in psql, and measures the time until every instance shows the new price."""
 
     def __init__(self, scope, cache):
-        database = scope.enter_context(Postgres())
-        shop.create_tables(database)
-        processes = scope.enter_context(Processes(shop.SHARED_CORES))
-        deployment = shop.Deployment(processes, database, cache)
-        self.instances = deployment.start_instances()
-        self.has_listener = cache == shop.AUTOMATIC
+        deployment = shop_deployment.Deployment(scope, cache)
+        deployment.start()
+        self.instances = deployment.traffic.instances
+        self.has_listener = cache == shop_deployment.LISTENER
         if self.has_listener:
-            deployment.wait_for_listener(self.instances[0])
-        self.psql = scope.enter_context(database.session())
+            deployment.wait_for_listener()
+        self.psql = scope.enter_context(deployment.database.session())
         self.chance = random.Random(1)
         self.next_cents = itertools.count(INITIAL_CENTS + 1)
 

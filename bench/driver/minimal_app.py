@@ -6,7 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 from builds import CURRENT, MINIMAL_APP, precompiled
 from processes import Worker, http_request, next_port, wait_until_ready
-from shop import CLIENT, FUSION
+from shop_deployment import FUSION
+
+CLIENT, EMBEDDED = "Pinyon, client", "Pinyon, embedded"
 
 
 class Server:

@@ -4,10 +4,10 @@ import time
 from contextlib import contextmanager, suppress
 
 from builds import MINIMAL_APP, precompiled
-from minimal_app import Application, Server, calls, concurrently, embedded_settings
-from processes import TIMEOUT_SECONDS, Processes, next_port
+from minimal_app import CLIENT, Application, Server, calls, concurrently, embedded_settings
+from processes import SHARED_CORES, TIMEOUT_SECONDS, Processes, next_port
 from rounds import progress
-from shop import CLIENT, FUSION, MICROSOFT, SHARED_CORES
+from shop_deployment import FUSION, MICROSOFT
 
 CACHES = (CLIENT, FUSION, MICROSOFT)
 FAULTS = ("reset", "cut")

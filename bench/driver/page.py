@@ -14,6 +14,7 @@ import failover
 import instructions
 import isolation
 import join
+import minimal_app
 import outages
 import page_update
 import proxy
@@ -24,6 +25,7 @@ import scale
 import scale_cluster
 import scripts
 import shop
+import shop_deployment
 import shop_traffic
 import speed
 import startup
@@ -104,108 +106,132 @@ def whole(value):
     return f"{value:,.0f}"
 
 
-def render_shop(page, data):
+def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
     mix = shop_traffic.PERCENT
     page.prose(f"""
         Three instances of `samples/Shop` serve {shop_traffic.PRODUCTS:,} products from PostgreSQL, with pages of 1 to
-        200 KB. A Python client starts {shop_traffic.REQUESTS_PER_SECOND} requests per second on schedule:
-        {mix["product"]}% product pages (Zipf, exponent {shop_traffic.ZIPF_EXPONENT}), {mix["category"]}% category
-        pages, {mix["cart"]}% additions to a cart in a session, and {mix["price"]}% price changes of a random product.
-        A price change is followed by a read of the product's page on the next instance.
-
-        The shop tags its pages by hand, and a price change removes two tags. A fifth variant has no invalidation code:
-        it embeds Pinyon with automatic tags and the PostgreSQL listener.
-
-        Every cache has 16 MB of L1 per instance and {shop.L2_MEGABYTES} MB of L2. The 38 MB of pages fit into L2 but
-        not into L1. No L2 entry expires during a run, and fail-safe and eager refresh are off. The embedded cache
-        divides L2 among the instances, and replicates only the sessions. The others use one server without replica or
-        persistence: a native Pinyon server, or Redis. Microsoft's HybridCache expires L1 after ten seconds. FusionCache
-        uses its backplane and distributed lock, and its L1 counts every page at the mean size. `CacheSetup.cs` in the
-        sample has all settings. Because the processes share cores, all run with workstation GC, and without
-        profile-guided compilation or thread-pool spinning. Pinyon's core libraries are precompiled, as in its packages.
-
-        A relay adds a round trip of {shop.ROUND_TRIP_MS} ms between the instances, the cache server and PostgreSQL.
-
-        A response is stale if it shows an older price than the last one that was acknowledged before the request began.
-        A stale response can save a query. The queries include the read with which automatic tags follow each commit,
-        but not the price change itself. CPU time covers the instances, the cache server and PostgreSQL. Memory is the
-        proportional set size of the instances and the cache server at the end of a phase.""")
-    totals = {cache: [add_up_healthy_phases(phases) for phases in rounds] for cache, rounds in data.items()}
-    titles = {"queries": "Database queries", "stale": "Stale responses", "cpu_seconds": "CPU seconds"}
-    page.chart("shop", charts.bar_chart, "A shop from its cold start to the end of a deployment (lower is better)",
-               {title: medians(totals, field) for field, title in titles.items()}, whole)
-    render_shop_phases(page, data)
-    render_automatic_tags(page, totals)
-
-
-def render_shop_phases(page, data):
-    seconds = shop.PHASE_SECONDS
-    page.prose("""
-        The two results compare automatic tags with HybridCache and with FusionCache. Lost carts and failed requests
-        have a row only in the phases in which a cache had any.""")
-    descriptions = {
-        "cold": "**Cold start.** New processes and empty caches",
-        "steady": f"**Steady state.** After {seconds['warmup']} more seconds of warm-up",
-        "deployment": "**Rolling deployment.** Each instance stops when its replacement is ready",
-        "kill": "**A cache process is killed.** The server, or one instance with an embedded cache, is restarted "
-                f"{shop.RESTART_SECONDS} seconds later",
-    }
-    for phase, description in descriptions.items():
-        subjects = select_phase(data, phase)
-        durations = [sample["seconds"] for samples in subjects.values() for sample in samples]
-        page.prose(f"{description}; measured for {spread(durations, whole)} seconds.")
-        render_shop_table(page, summary.SHOP_PHASES[phase], subjects, [
-            ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Lost carts", "lost_cart", whole),
-            ("Failed requests", "failed", whole), ("p99 latency", "p99", duration),
-            ("CPU per request", "cpu", duration), ("Memory", "memory", size)])
-    page.prose("""
-        The kill is not equal work. The embedded cache loses a third of its entries, and the client, like a load
-        balancer, skips an instance that refuses connections. The others lose all of L2, which a replicated server would
-        prevent at the cost of more processes. While the server is down, the Redis client queues commands, and Pinyon's
-        client lets writes and session reads wait.""")
+        200 KB and 38 MB in all. A Python client requests {mix[shop_traffic.PRODUCT]}% product pages (Zipf, exponent
+        {shop_traffic.ZIPF_EXPONENT}), {mix[shop_traffic.CATEGORY]}% category pages, {mix[shop_traffic.CART]}% additions
+        to a cart in a session, and {mix[shop_traffic.CHANGE]}% price changes of a random product. A price change is
+        followed by a read of the product's page.""")
+    page.table(["Column", "Setup"], [
+        [shop.PINYON, "The README's line, and `AddDistributedCache` for the sessions. The shop has no tags."],
+        [shop.LISTENER, "The same with `AddPostgreSqlListener`."],
+        [shop.MICROSOFT, "Microsoft's cache and one Redis. A price change removes two hand-written tags."],
+        [shop.FUSION, "The same tags, with Redis as L2 and backplane, and System.Text.Json as the serializer."],
+        [shop.FLOOR, "A dictionary that is never invalidated, and sessions in local memory. It shows what the shop "
+                     "costs if its cache costs nothing."]], text_columns=2)
     page.prose(f"""
-        **Another program changes the prices.** For the last {seconds["psql"]} seconds, while the caches still refill
-        after the kill, `psql` on the database's host makes the price changes. This is not equal work either: only the
-        variant with automatic tags has a listener. The others serve an old page until it expires, so only the length of
-        the phase limits their figures. The listener is asynchronous, so a read directly after a commit can be stale
-        too.""")
-    render_shop_table(page, "Changes in psql", select_phase(data, "psql"), [
-        ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Failed requests", "failed", whole),
-        ("Longest staleness", "staleness", duration)], with_results=False)
+        Every cache has its default settings, except that all entries live for an hour. Pinyon therefore limits its
+        memory and stores each entry on two instances, while the alternatives limit neither L1 nor Redis, and have no
+        replica. Because the processes share cores, all run with workstation GC, and without profile-guided compilation
+        or thread-pool spinning. Pinyon's core libraries are precompiled, as in its packages. A relay adds a round trip
+        of {shop_deployment.ROUND_TRIP_MS} ms between the instances, Redis and PostgreSQL.
+
+        The shops run at the same time, each with its own database, and take turns to receive the same requests. Counts
+        are per round, and the two results compare the first column with HybridCache and with FusionCache. Lost carts
+        and failed requests have a row for the kill, and for any other phase in which a cache had some.
+
+        A response is stale if it shows an older price than one that was acknowledged in the same phase before the
+        request began. A stale response can save a query. The queries are those for products, without the price change
+        itself, and the statements include everything that PostgreSQL executes. CPU time covers the instances, Redis and
+        PostgreSQL. Memory is the proportional set size of the instances and Redis.""")
+    page.chart("shop", charts.bar_chart, "CPU time per request of a shop (lower is better)",
+               {title: medians(data[phase], "cpu") for phase, title in summary.SHOP_PHASES.items()
+                if shop.FLOOR in data[phase]}, duration)
+    render_shop_phase(page, data, "cold", f"""
+        **Cold start.** New processes with empty caches receive {shop_traffic.REQUESTS_PER_SECOND} requests per second
+        on schedule, from the moment when they are ready.""")
+    render_shop_warmup(page, data["warmup"], "Warm-up", f"""
+        **Warm-up.** Each shop then receives requests until its instances together compile at most
+        {shop.MAX_COMPILED_METHODS_PER_SECOND} methods a second, and every instance reads every page.""")
+    render_shop_phase(page, data, "steady", f"""
+        **Steady state.** The shop caches each page as a string, and receives {shop_traffic.REQUESTS_PER_SECOND}
+        requests per second. Each round follows {shop.LEAD_IN_SECONDS} seconds of the same traffic.""")
+    render_shop_latencies(page, data["steady"], "Latency")
+    render_shop_phase(page, data, "busy", f"""
+        **Busy.** {shop_traffic.BUSY_CALLERS} callers send requests without a pause. The client shares the cores, and
+        limits the throughput of the cheaper caches.""")
+    render_shop_warmup(page, data["warmup-objects"], "Warm-up, objects", """
+        **Pages from objects.** From here on, the shop caches a product's entity or a category's list of 50 offers, and
+        renders the same pages for each request. The strings stay in the caches. FusionCache and the floor share one
+        object between callers, and the others return a copy.""")
+    render_shop_phase(page, data, "steady-objects", "The steady traffic is repeated with these pages.")
+    render_shop_latencies(page, data["steady-objects"], "Latency, objects")
+    render_shop_phase(page, data, "busy-objects", "So is the busy traffic.")
+    render_shop_phase(page, data, "deployment", """
+        **Rolling deployment.** Each round replaces the oldest instance under steady traffic. The instance stops when
+        its replacement is ready.""")
+    render_shop_phase(page, data, "kill", f"""
+        **A cache process is killed.** Each round kills Redis, or the oldest instance with an embedded cache, and starts
+        a new process {shop_deployment.RESTART_SECONDS} seconds later. This is not equal work. Pinyon loses an instance,
+        which the client skips like a load balancer, but has a replica of its entries. The others keep their instances
+        and their L1, but lose all of Redis, which a replica would prevent at the cost of more processes.""")
+    page.prose(f"""
+        **Another program changes the prices.** For {shop.PSQL_SECONDS} seconds, all shops at once receive
+        {shop.PSQL_REQUESTS_PER_SECOND} requests per second, and `psql` makes the price changes. Only Pinyon notices
+        them, from PostgreSQL's counters or through the listener. The others serve an old page until it expires, so only
+        the length of the phase limits their figures. The listener is asynchronous, so a read directly after a commit
+        can be stale too.""")
+    render_shop_table(page, "Changes in psql", data["psql"], ["queries", "stale", "staleness", "failed"])
 
 
-def select_phase(data, phase):
-    return {cache: [phases[phase] for phases in rounds] for cache, rounds in data.items()}
+SHOP_MEASURES = {
+    "seconds": ("Seconds", whole), "requests": ("Requests", whole), "queries": ("Queries", whole),
+    "statements": ("Statements", whole), "stale": ("Stale responses", whole),
+    "staleness": ("Longest staleness", duration), "lost_cart": ("Lost carts", whole),
+    "failed": ("Failed requests", whole), "rate": ("Throughput", rate), "p99": ("p99 latency", duration),
+    "cpu": ("CPU per request", duration), "memory": ("Memory", size), "compiled": ("Compiled methods", whole),
+}
 
 
-def render_shop_table(page, title, subjects, measures, with_results=True):
-    rows = []
-    for label, field, format_value in measures:
-        is_rare = field in ("lost_cart", "failed")
-        if is_rare and not any(sample[field] for samples in subjects.values() for sample in samples):
-            continue
-        rows.append([label, *(figure(samples, field, format_value) for samples in subjects.values())])
-        if with_results:
-            rows[-1].append("; ".join(compare(label, subjects, field, pinyon=shop.AUTOMATIC, rivals=[rival])[-1]
-                                      for rival in (shop.MICROSOFT, shop.FUSION)))
-    page.table([title, *subjects, *(["Result"] if with_results else [])], rows)
+def render_shop_phase(page: Page, data: dict[str, shop.Rounds], phase: str, description: str) -> None:
+    subjects = data[phase]
+    requests = [sample["requests"] for samples in subjects.values() for sample in samples]
+    page.prose(f"{description} A round has {spread(requests, whole)} requests.")
+    fields = ["queries", "statements", "stale", "lost_cart", "failed", "p99", "cpu", "memory"]
+    fields += {"steady": ["compiled"], "busy": ["rate"]}.get(phase.partition("-")[0], [])
+    render_shop_table(page, summary.SHOP_PHASES[phase], subjects, fields, with_results=True)
 
 
-def render_automatic_tags(page, totals):
+def render_shop_warmup(page: Page, subjects: shop.Rounds, title: str, description: str) -> None:
+    page.prose(description)
+    render_shop_table(page, title, subjects, ["seconds", "requests", "stale", "lost_cart", "failed"])
+    if compiling := [cache for cache, [sample] in subjects.items() if sample["is_compiling"]]:
+        page.prose(f"**Compilation had not ended at the time limit of this warm-up:** {'; '.join(compiling)}.")
+
+
+def render_shop_latencies(page: Page, subjects: shop.Rounds, title: str) -> None:
     page.prose("""
-        **Automatic and hand-written tags**, both embedded. With automatic tags, a product page depends on its row, and
-        a list on its category. The listener invalidates every page when it first starts, and can do so again after a
-        kill. This table counts only the queries for pages.""")
-    page.table(["Queries until the kill", "Automatic", "Hand-written", "Ratio"], [
-        ratio_row(pages, totals[shop.AUTOMATIC], totals[shop.EMBEDDED], field, whole)
-        for pages, field in (("Product pages", "product_queries"), ("Lists", "list_queries"))])
+        These are the median and the p99 of each kind of request, over all rounds. The p99 of a rare kind is its slowest
+        request.""")
+    rows = []
+    for kind in shop_traffic.KINDS:
+        latencies = [[latency for sample in samples for latency in sample["latencies"].get(kind, [])]
+                     for samples in subjects.values()]
+        if all(latencies):
+            rows.append([kind, whole(len(latencies[0])), *(
+                " / ".join(duration(shop_traffic.percentile(own, rank)) for rank in (50, 99)) for own in latencies)])
+    page.table([title, "Requests", *subjects], rows)
 
 
-def add_up_healthy_phases(phases):
-    samples = [phases[phase] for phase in ("cold", "warmup", "steady", "deployment")]
-    counts = {field: sum(sample[field] for sample in samples)
-              for field in ("queries", "product_queries", "list_queries", "stale")}
-    return counts | {"cpu_seconds": sum(sample["cpu"] * sample["requests"] for sample in samples)}
+def render_shop_table(
+        page: Page, title: str, subjects: shop.Rounds, fields: list[str], with_results: bool = False) -> None:
+    rows = []
+    for field in fields:
+        label, format_value = SHOP_MEASURES[field]
+        # The floor neither invalidates pages nor shares sessions, so its wrong responses mean nothing.
+        shown = {cache: samples for cache, samples in subjects.items()
+                 if cache != shop.FLOOR or field not in ("stale", "lost_cart")}
+        is_rare = field in ("lost_cart", "failed") and title != summary.KILL
+        if is_rare and not any(sample[field] for samples in shown.values() for sample in samples):
+            continue
+        rows.append([label, *(figure(shown[cache], field, format_value) if cache in shown else ""
+                              for cache in subjects)])
+        if with_results:
+            rows[-1].append("" if field == "compiled" else "; ".join(
+                compare(label, subjects, field, rivals=[rival])[-1] for rival in (shop.MICROSOFT, shop.FUSION)))
+    page.table([title, *subjects, *(["Result"] if with_results else [])], rows)
 
 
 def render_application(page, data):
@@ -220,7 +246,8 @@ def render_application(page, data):
         remove two tags. FusionCache returns the same object to all callers, which must not modify it. The other caches
         return a copy. Microsoft's cache does not invalidate the L1 of other instances.
 
-        CPU time covers all instances and Redis, and PostgreSQL for a save. Each row runs until the JIT compiler has
+        CPU time covers all instances and Redis, and PostgreSQL for a save. For a removal or a save, it includes the work
+        that goes on in the background after the call has returned. Each row runs until the JIT compiler has
         finished before it is measured. Round trips are those for which the caller waits, derived from the time of a
         call over links with a round trip of {application.ROUND_TRIP_MS} ms.""")
     cases = {application.ROWS[name].label: subjects for name, subjects in data.items()}
@@ -255,8 +282,8 @@ def render_dependencies(page, data):
         The factories sent {total["queries"]:,} queries, and Pinyon read PostgreSQL's counters {total["polls"]:,}
         times.""")
     page.prose(f"""
-        Three otherwise idle instances of the shop embed Pinyon, with a round trip of {shop.ROUND_TRIP_MS} ms between
-        them and to PostgreSQL. All have cached a product's page when `psql` changes its price,
+        Three otherwise idle instances of the shop embed Pinyon, with a round trip of {shop_deployment.ROUND_TRIP_MS} ms
+        between them and to PostgreSQL. All have cached a product's page when `psql` changes its price,
         {dependencies.CHANGES_PER_ROUND} times per round. The time runs from `psql`'s acknowledgement until every
         instance has served the new price, so it includes reloading the page. The client repeats a stale read after
         {dependencies.POLL_MS} ms. One shop has automatic tags and the PostgreSQL listener. The other has hand-written
@@ -448,7 +475,7 @@ def render_startup(page, data):
         read.""")
     measures = [("CPU time", "cpu"), ("time to ready", "ready"), ("time to the first value", "first_read")]
     page.comparisons("Measure", [compare(f"{setup}: {title}", data["runs"], field, pinyon=cache)
-                                 for setup, cache in (("Client", shop.CLIENT), ("Embedded", shop.EMBEDDED))
+                                 for setup, cache in (("Client", minimal_app.CLIENT), ("Embedded", minimal_app.EMBEDDED))
                                  for title, field in measures])
     page.prose(f"""
         In one further run, the application reads {KEY_COUNT:,} warm keys (Zipf, exponent 1) {startup.READS_PER_SECOND}

@@ -6,10 +6,11 @@ import shutil
 import signal
 import subprocess
 import tempfile
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from types import SimpleNamespace
 
-from processes import free_ports, wait_until_ready
+from processes import cpu_seconds, free_ports, wait_until_ready
 
 
 def find_programs():
@@ -52,6 +53,16 @@ class Postgres:
     def connection_string(self, relay=None):
         port = relay.add(self, self.port) if relay else self.port
         return f"Host=127.0.0.1;Port={port};Username=shop;Database=postgres"
+
+    def cpu_seconds(self) -> float:
+        """Returns the CPU time of the server's processes. Those that have ended count only in steps of 10 ms."""
+        parent = self.process.pid
+        fields = Path(f"/proc/{parent}/stat").read_text().rpartition(")")[2].split()
+        seconds = (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")  # cutime and cstime in proc(5)
+        for pid in (parent, *map(int, Path(f"/proc/{parent}/task/{parent}/children").read_text().split())):
+            with suppress(OSError):  # The process has ended.
+                seconds += cpu_seconds([SimpleNamespace(pid=pid)])
+        return seconds
 
     def execute(self, statement):
         result = subprocess.run([*self.psql, "-c", statement], capture_output=True, text=True)

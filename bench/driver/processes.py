@@ -24,6 +24,10 @@ KEYS_PATH = GROUP_PATH + "/keys/"
 # Thousands of connections would take a port from the ephemeral range between its choice and its use.
 PORTS = itertools.cycle(range(12_000, 20_000))
 
+# With the runtime's defaults, which expect a machine per process, several applications would saturate two cores by
+# compiling and spinning. All caches run with the same settings.
+SHARED_CORES = {"DOTNET_gcServer": "0", "DOTNET_TieredPGO": "0", "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit": "0"}
+
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -181,6 +185,7 @@ class Worker:
         server_cpu = cpu_seconds(servers) - server_before
         operations = reply["operations"]
         return {
+            "operations": operations,
             "rate": operations / reply["seconds"],
             "time": reply["seconds"] / operations,
             "cpu": (reply["cpuSeconds"] + server_cpu) / operations,

@@ -8,12 +8,12 @@ import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from minimal_app import Application, Server, calls, concurrently, embedded_settings
+from minimal_app import CLIENT, EMBEDDED, Application, Server, calls, concurrently, embedded_settings
 from processes import TIMEOUT_SECONDS, Processes, cpu_seconds, next_port
 from resp_servers import latest_programs, read_name
 from rounds import progress
 from scale import FAILOVER_MESSAGE
-from shop import CLIENT, EMBEDDED, FUSION
+from shop_deployment import FUSION
 
 CACHES = (EMBEDDED, CLIENT, FUSION)
 SIZES = (3, 16)

@@ -7,11 +7,11 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 
-from processes import KEY_COUNT, KEY_FORMAT, VALUE, Processes, cpu_seconds, http_request, next_port, wait_until_ready
+from processes import (KEY_COUNT, KEY_FORMAT, SHARED_CORES, VALUE, Processes, cpu_seconds, http_request, next_port,
+                       wait_until_ready)
 from resp_servers import latest_programs, read_name
 from rounds import progress
 from scale_cluster import SETTLE_TIMEOUT_SECONDS, Cluster, UnsettledError, loopback_bytes
-from shop import SHARED_CORES
 
 SIZES = (3, 24, 48, 96)
 COMPARED_SIZE, EMBEDDED_SIZE, LARGEST_SIZE = 24, 12, 100

@@ -1,225 +1,181 @@
-"""The shop section: three instances of samples/Shop on PostgreSQL, in five variants, through five phases."""
+"""The shop section: samples/Shop on four caches, from a cold start through steady and busy traffic to failures.
 
-import os
-import re
-import socket
+The runtime needs far longer to compile a shop than a round needs to measure it. All deployments therefore run at the
+same time, and take turns to receive traffic.
+"""
+
+import asyncio
+import itertools
 import time
-from pathlib import Path
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from typing import Any
 
-from builds import NATIVE, RELEASE, ROOT, precompiled
-from postgres import Postgres
-from processes import TIMEOUT_SECONDS, Processes, cpu_seconds, http_request, next_port, wait_until_ready
-from rounds import progress
-from shop_traffic import INITIAL_CENTS, Instance, Traffic
+from rounds import Plan, progress
+from shop_deployment import FLOOR, FUSION, INSTANCES, LISTENER, MICROSOFT, PINYON, Deployment
+from shop_traffic import (CART, CATEGORY, CHANGE, OBJECTS, PRODUCT, STRINGS, Outcomes, choose_requests,
+                          list_all_pages)
 
-SAMPLE = ROOT / "samples/Shop"
-AUTOMATIC, EMBEDDED, CLIENT, MICROSOFT, FUSION = CACHES = (
-    "Pinyon, automatic tags", "Pinyon, embedded", "Pinyon, client", "HybridCache, Redis", "FusionCache, Redis")
-INSTANCES = 3
-L2_MEGABYTES = 192
-RESTART_SECONDS = 2
-ROUND_TRIP_MS = 1
-# The JIT compiler needs most of the warm-up to optimize the code of an embedded node. The psql phase is last,
-# because it leaves stale pages in the caches without a listener.
-PHASE_SECONDS = {"cold": 10, "warmup": 60, "steady": 15, "deployment": 30, "kill": 15, "psql": 10}
+Sample = dict[str, Any]
+Rounds = dict[str, list[Sample]]
+Turn = Callable[[Deployment, int], Awaitable[Sample]]
 
-# With the runtime's defaults, which expect a machine per process, the instances would saturate two cores by compiling
-# and spinning. All caches run with the same settings.
-SHARED_CORES = {"DOTNET_gcServer": "0", "DOTNET_TieredPGO": "0", "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit": "0"}
+CACHES = (PINYON, LISTENER, MICROSOFT, FUSION, FLOOR)
 
+# The length of one round.
+COLD_SECONDS = 3
+STEADY_SECONDS = {STRINGS: 4, OBJECTS: 2}
+BUSY_REQUESTS = 2000
+DEPLOYMENT_SECONDS = 5
+KILL_SECONDS = 6
+PSQL_SECONDS = 20  # Pinyon without its listener may take 15 seconds to notice a change.
+PSQL_REQUESTS_PER_SECOND = 100
 
-def measure(plan):
-    """Returns {cache: [{phase: sample} per round]}."""
-    results = {cache: [] for cache in CACHES}
-    order = list(CACHES)
-    with Postgres() as database:
-        create_tables(database)
-        for seed in range(plan.slow_rounds):
-            for cache in order:
-                progress(f"  {cache}")
-                results[cache].append(measure_cache(plan, database, cache, seed))
-            order.reverse()
-    return results
+# After a pause, a cache first renews its leases and connections, which it need not do under steady traffic.
+LEAD_IN_SECONDS = 0.5
 
+# The compiler optimizes a method after 30 calls, which the usual share of price changes would take minutes to reach.
+WARMUP_PERCENT = {PRODUCT: 70, CATEGORY: 5, CART: 15, CHANGE: 10}
+WARMUP_PASS_REQUESTS = 1000
+MAX_WARMUP_SECONDS = {STRINGS: 120, OBJECTS: 40}
 
-def create_tables(database):
-    with Processes(SHARED_CORES) as processes:  # The first instance fills the database.
-        shop = Deployment(processes, database, MICROSOFT)
-        shop.wait_for(shop.start_instance())
-    database.execute('CREATE PUBLICATION pinyon FOR TABLE "Products", "DataProtectionKeys"')
+# Timers that run once in a few seconds keep reaching the compiler's threshold for minutes. At this rate for all
+# instances of a shop, the compiler needs about 2% of their CPU time under steady traffic.
+MAX_COMPILED_METHODS_PER_SECOND = 5
 
 
-def count_queries(database):
-    """Returns the number of queries so far: all that the cache causes, and those for each kind of page.
-
-    With every cache, a price change first looks up its product. PostgreSQL counts that lookup together with a product
-    page's, so one is subtracted for each update."""
-    reads, lookups, lists, updates = database.count_statements(
-        'SELECT%FROM "Products"%', 'SELECT p.%FROM "Products"%WHERE%"Id" =%',
-        'SELECT%FROM "Products"%WHERE%"Category" =%', 'UPDATE "Products"%')
-    return {"queries": reads - updates, "product_queries": lookups - updates, "list_queries": lists}
+def measure(plan: Plan) -> dict[str, Rounds]:
+    """Returns {phase: {cache: [sample per round]}}."""
+    with ExitStack() as scope:
+        with ThreadPoolExecutor() as pool:
+            shops = list(pool.map(lambda cache: Deployment(scope, cache), CACHES))
+        return asyncio.run(Phases(plan, shops).measure())
 
 
-def measure_cache(plan, database, cache, seed):
-    database.execute(f'UPDATE public."Products" SET "Cents" = {INITIAL_CENTS}')
-    samples, periods = {}, {}
-    with Processes(SHARED_CORES) as processes, database.session() as psql:
-        shop = Deployment(processes, database, cache)
-        with Traffic(shop.start_instances(), seed) as traffic:
-            for phase, seconds in PHASE_SECONDS.items():
-                start = time.monotonic()
-                queries, cpu = count_queries(database), shop.cpu_seconds()
-                if phase == "deployment":
-                    shop.replace_instances(traffic)
-                elif phase == "kill":
-                    shop.kill_cache_process(traffic)
-                elif phase == "psql":
-                    traffic.psql = psql
-                time.sleep(max(0, start + plan.seconds(seconds) - time.monotonic()))
-                periods[phase] = start, time.monotonic()
-                samples[phase] = {
-                    "seconds": time.monotonic() - start,
-                    "cpu": shop.cpu_seconds() - cpu,
-                    **{kind: count - queries[kind] for kind, count in count_queries(database).items()},
-                    "memory": shop.memory_bytes(),
-                }
-        if cache == AUTOMATIC:  # Fails the section, instead of reporting the figures of a misconfigured listener.
-            shop.wait_for_listener(traffic.instances[0])
+class Phases:
+    """Takes all deployments through the phases together."""
 
-    for phase, sample in samples.items():
-        sample |= traffic.summarize(*periods[phase])
-        sample["cpu"] /= sample["requests"]
-        progress(f"    {phase}: " + ", ".join(f"{name} {value:.4g}" for name, value in sample.items()))
-    for cause, count in traffic.failures.most_common():
-        progress(f"    {count} failed in {cause}")
+    def __init__(self, plan: Plan, shops: list[Deployment]) -> None:
+        self.plan, self.shops = plan, shops
+        self.pages = STRINGS
+
+    async def measure(self) -> dict[str, Rounds]:
+        plan, shops = self.plan, self.shops
+        *caches, floor = shops  # The floor has no shared state that a start, a deployment or a kill could affect.
+        results = {"cold": await take_turns("cold", caches, plan.slow_rounds, self.start_cold)}
+        floor.start()
+        shops[CACHES.index(LISTENER)].wait_for_listener()  # Fails the section if the listener is misconfigured.
+
+        for self.pages, suffix in ((STRINGS, ""), (OBJECTS, "-objects")):
+            results[f"warmup{suffix}"] = await self.warm_up()
+            for phase, turn in ((f"steady{suffix}", self.send_steadily), (f"busy{suffix}", self.send_busily)):
+                results[phase] = await take_turns(phase, shops, plan.rounds, turn)
+        floor.stop()
+
+        results["deployment"] = await take_turns("deployment", caches, plan.rounds, self.deploy)
+        results["kill"] = await take_turns("kill", caches, plan.slow_rounds, self.kill)
+        begin_phase("psql", caches)  # This phase is last, because it leaves stale pages in the caches.
+        samples = await asyncio.gather(*map(self.change_in_psql, caches))
+        results["psql"] = {shop.cache: [sample] for shop, sample in zip(caches, samples, strict=True)}
+        return results
+
+    async def start_cold(self, shop: Deployment, seed: int) -> Sample:
+        shop.stop()
+        shop.start()
+        requests = choose_requests(("cold", seed))
+        return await observe(shop, shop.traffic.send_on_schedule(requests, self.plan.seconds(COLD_SECONDS)))
+
+    async def warm_up(self) -> Rounds:
+        """Sends each shop requests until its compilation ends, and then has every instance read every page."""
+        begin_phase("warm-up", self.shops)
+        deadline = time.monotonic() + self.plan.seconds(MAX_WARMUP_SECONDS[self.pages])
+        compiled_rates = {}
+
+        async def send(shop: Deployment) -> None:
+            shop.traffic.pages = self.pages
+            requests = choose_requests(("warm-up", self.pages), WARMUP_PERCENT)
+            while True:
+                before, start = await asyncio.to_thread(shop.count_compiled_methods), time.monotonic()
+                await shop.traffic.send_at_once(itertools.islice(requests, WARMUP_PASS_REQUESTS))
+                await asyncio.sleep(1)  # The runtime optimizes only after a time without new methods.
+                compiled = await asyncio.to_thread(shop.count_compiled_methods) - before
+                compiled_rates[shop] = compiled / (time.monotonic() - start)
+                if compiled_rates[shop] <= MAX_COMPILED_METHODS_PER_SECOND or time.monotonic() > deadline:
+                    break
+            await shop.traffic.send_at_once(list_all_pages(INSTANCES))
+
+        samples = await asyncio.gather(*(observe(shop, send(shop)) for shop in self.shops))
+        return {shop.cache: [sample | {"is_compiling": compiled_rates[shop] > MAX_COMPILED_METHODS_PER_SECOND}]
+                for shop, sample in zip(self.shops, samples, strict=True)}
+
+    async def send_steadily(self, shop: Deployment, seed: int) -> Sample:
+        requests = choose_requests(("steady", self.pages, seed))
+        await self.lead_in(shop, seed)
+        compiled = shop.count_compiled_methods()
+        seconds = self.plan.seconds(STEADY_SECONDS[self.pages])
+        sample = await observe(shop, shop.traffic.send_on_schedule(requests, seconds))
+        return sample | {"compiled": shop.count_compiled_methods() - compiled}
+
+    async def send_busily(self, shop: Deployment, seed: int) -> Sample:
+        count = BUSY_REQUESTS // 10 if self.plan.quick else BUSY_REQUESTS
+        requests = itertools.islice(choose_requests(("busy", self.pages, seed)), count)
+        return await observe(shop, shop.traffic.send_at_once(requests))
+
+    async def deploy(self, shop: Deployment, seed: int) -> Sample:
+        return await self.send_during(shop.deploy_instance, DEPLOYMENT_SECONDS, shop, seed)
+
+    async def kill(self, shop: Deployment, seed: int) -> Sample:
+        await self.lead_in(shop, seed)
+        return await self.send_during(shop.kill_cache_process, KILL_SECONDS, shop, seed)
+
+    async def send_during(self, action: Callable[[], None], seconds: float, shop: Deployment, seed: int) -> Sample:
+        requests = choose_requests((action.__name__, seed))
+        return await observe(shop, shop.traffic.send_on_schedule(
+            requests, self.plan.seconds(seconds), action=asyncio.to_thread(action)))
+
+    async def change_in_psql(self, shop: Deployment) -> Sample:
+        with shop.database.session() as shop.traffic.psql:
+            return await observe(shop, shop.traffic.send_on_schedule(
+                choose_requests("psql"), self.plan.seconds(PSQL_SECONDS), PSQL_REQUESTS_PER_SECOND))
+
+    async def lead_in(self, shop: Deployment, seed: int) -> None:
+        await shop.traffic.send_on_schedule(choose_requests(("lead-in", self.pages, seed)), LEAD_IN_SECONDS)
+
+
+def begin_phase(name: str, shops: list[Deployment]) -> None:
+    """Forgets the earlier price changes, so that a page that stays stale counts only in the phase of its change."""
+    progress(f"  {name}")
+    for shop in shops:
+        shop.traffic.changes.clear()
+
+
+async def take_turns(phase: str, shops: list[Deployment], rounds: int, turn: Turn) -> Rounds:
+    begin_phase(phase, shops)
+    samples: Rounds = {shop.cache: [] for shop in shops}
+    order = list(shops)
+    for seed in range(rounds):
+        for shop in order:
+            samples[shop.cache].append(await turn(shop, seed))
+        order.reverse()
     return samples
 
 
-class Deployment:
-    """The shop's instances, and the one cache server that all caches except the embedded ones need."""
+async def observe(shop: Deployment, requests: Awaitable[None]) -> Sample:
+    """Awaits the requests, and returns their figures. The CPU time is valid only if no other shop is observed."""
+    outcomes = shop.traffic.outcomes = Outcomes()
+    statements = shop.count_statements()
+    cpu, start = shop.cpu_seconds(), time.monotonic()
+    await requests
+    cpu, seconds = shop.cpu_seconds() - cpu, time.monotonic() - start
+    shop.traffic.outcomes = Outcomes()
 
-    def __init__(self, processes, database, cache):
-        self.processes, self.cache = processes, cache
-        self.relay = processes.start_relay(ROUND_TRIP_MS)
-        self.connection_string = database.connection_string(self.relay)
-        self.server_port, self.server_http_port = next_port(), next_port()
-        self.server_address = self.relayed(self.server_port)
-        self.applications, self.peer_addresses = {}, {}
-        self.server = None if cache in (AUTOMATIC, EMBEDDED) else self.start_server()
-
-    def relayed(self, port):
-        return f"127.0.0.1:{self.relay.add(port, port)}"
-
-    def cpu_seconds(self):
-        return total_cpu_seconds() - cpu_seconds([self.relay.process])
-
-    def memory_bytes(self):
-        return sum(proportional_bytes(child) for child in self.processes.children
-                   if child.poll() is None and child is not self.relay.process)
-
-    def start_server(self):
-        if self.cache == CLIENT:
-            server = self.processes.start_node(
-                NATIVE, "cache", self.server_http_port, self.server_port, "--memory", f"{L2_MEGABYTES}MB",
-                "--advertise", self.server_address)
-        else:
-            server = self.processes.start(
-                "redis-server", "--bind", "127.0.0.1", "--port", self.server_port, "--save", "",
-                "--maxmemory", f"{L2_MEGABYTES}mb", "--maxmemory-policy", "allkeys-lru")
-        wait_until_ready(server, lambda: socket.create_connection(("127.0.0.1", self.server_port)).close())
-        return server
-
-    def start_instances(self):
-        instances = [self.start_instance() for _ in range(INSTANCES)]
-        return [self.wait_for(instance) for instance in instances]
-
-    def start_instance(self):
-        instance = Instance(next_port())
-        settings = self.cache_settings(instance) | {
-            "urls": f"http://127.0.0.1:{instance.port}",
-            "contentRoot": SAMPLE,
-            "ConnectionStrings:PostgreSql": f"{self.connection_string};Maximum Pool Size=20",
-        }
-        self.applications[instance] = self.processes.start(
-            "dotnet", precompiled(SAMPLE / RELEASE / "Shop.dll"),
-            *(f"--{key}={value}" for key, value in settings.items()))
-        return instance
-
-    def cache_settings(self, instance):
-        server = self.server_address
-        if self.cache == CLIENT:
-            return {"Pinyon:Servers": server}
-        if self.cache in (MICROSOFT, FUSION):
-            return {"Cache": "FusionCache" if self.cache == FUSION else "Microsoft", "ConnectionStrings:Redis": server}
-
-        peer_port = next_port()
-        self.peer_addresses[instance] = self.relayed(peer_port)
-        return {
-            "Cache": "PinyonAutomatic" if self.cache == AUTOMATIC else "Pinyon",
-            "Pinyon:Name": f"shop{len(self.applications)}",
-            "Pinyon:PeerEndpoint": f"127.0.0.1:{peer_port}",
-            "Pinyon:AdvertisedEndpoint": self.peer_addresses[instance],
-            "Pinyon:Seeds": ",".join(self.peer_addresses.values()),
-            "Pinyon:MinMembers": 2,
-            "Pinyon:MemoryBytes": f"{L2_MEGABYTES // INSTANCES}MB",
-        }
-
-    def wait_for(self, instance):
-        wait_until_ready(self.applications[instance], lambda: http_request(instance.port, "/healthz/ready"))
-        return instance
-
-    def wait_for_listener(self, instance):
-        def probe():
-            if http_request(instance.port, "/healthz/listener") != b"Healthy":
-                raise OSError("No instance listens to PostgreSQL.")
-
-        wait_until_ready(self.applications[instance], probe)
-
-    def replace_instances(self, traffic):
-        """Deploys as Kubernetes does: a new instance becomes ready before an old one is drained and stopped."""
-        for old in traffic.instances:
-            self.replace(old, traffic)
-            while old.active_requests:
-                time.sleep(0.05)
-            self.applications[old].terminate()
-            self.applications[old].wait(TIMEOUT_SECONDS)
-
-    def kill_cache_process(self, traffic):
-        """Kills the cache server, or an instance that embeds the cache. A supervisor then starts a new process."""
-        victim = self.server or self.applications[traffic.instances[0]]
-        victim.kill()
-        victim.wait()
-        time.sleep(RESTART_SECONDS)
-        if self.server:
-            self.server = self.start_server()
-        else:
-            self.replace(traffic.instances[0], traffic)
-
-    def replace(self, old, traffic):
-        self.peer_addresses.pop(old, None)
-        new = self.wait_for(self.start_instance())
-        traffic.instances = [new if instance is old else instance for instance in traffic.instances]
-
-
-def total_cpu_seconds():
-    """Returns the CPU time of all descendants of this process, including those that have ended."""
-    parents, ticks = {}, {}
-    for file in Path("/proc").glob("[0-9]*/stat"):
-        try:
-            fields = file.read_text().rpartition(")")[2].split()
-        except OSError:
-            continue
-        process = int(file.parent.name)
-        parents[process] = int(fields[1])
-        ticks[process] = sum(map(int, fields[11:15]))  # utime, stime, cutime and cstime in proc(5)
-
-    def ticks_below(parent):
-        return sum(ticks[child] + ticks_below(child) for child in parents if parents[child] == parent)
-
-    ended = os.times()
-    return ended.children_user + ended.children_system + ticks_below(os.getpid()) / os.sysconf("SC_CLK_TCK")
-
-
-def proportional_bytes(process):
-    """Returns a process's resident memory, in which pages that several processes share are divided among them."""
-    return int(re.search(r"Pss: +(\d+)", Path(f"/proc/{process.pid}/smaps_rollup").read_text())[1]) << 10
+    sample = outcomes.summarize()
+    sample |= {name: count - statements[name] for name, count in shop.count_statements().items()}
+    sample |= {"seconds": seconds, "rate": sample["requests"] / seconds, "cpu": cpu / sample["requests"],
+               "memory": shop.memory_bytes()}
+    figures = (f"{name} {value:.4g}" for name, value in sample.items() if name != "latencies")
+    progress(f"    {shop.cache}: {', '.join(figures)}")
+    for cause, count in outcomes.failures.most_common():
+        progress(f"      {count} failed in {cause}")
+    return sample

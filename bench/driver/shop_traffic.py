@@ -1,24 +1,32 @@
 """The customers of the shop and its load balancer. Checks every response against the acknowledged writes.
 
-The load is an open loop: requests start on a fixed schedule, and latency counts from the scheduled time. The same seed
-gives every cache the same requests.
+Scheduled traffic is an open loop: requests start at fixed times, and latency counts from those times. Busy traffic is a
+closed loop. The same seed gives every cache the same requests.
 """
 
 import asyncio
 import itertools
 import random
 import re
-import threading
 import time
 from collections import Counter, defaultdict
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import dataclass, field
+from typing import Any
 
 REQUESTS_PER_SECOND = 200
+BUSY_CALLERS = 6
 TIMEOUT_SECONDS = 10
 PRODUCTS, CATEGORIES, INITIAL_CENTS = 1000, 20, 450  # These match samples/Shop/SampleData.cs.
-CUSTOMERS = 200
+CUSTOMERS = 100
 ZIPF_EXPONENT = 0.9
-PERCENT = {"product": 85, "category": 5, "cart": 9, "price": 1}
+STRINGS, OBJECTS = "", "/objects"  # The path prefixes of the pages that are cached whole, or rendered from objects.
+
+PRODUCT, CATEGORY, CART, CHANGE, READ_AFTER_CHANGE = KINDS = (
+    "Product page", "Category page", "Addition to a cart", "Price change", "Read after a change")
+PERCENT = {PRODUCT: 85, CATEGORY: 5, CART: 9, CHANGE: 1}
+
+Request = tuple[str, int]  # The kind of request, and the number of its product or category.
 
 PRICE = re.compile(rb'id="price-(\d+)">(\d+)\.(\d\d)')
 PRICES_WITHIN_BYTES = 8192
@@ -42,6 +50,34 @@ def price_update(product, cents):
     return f'UPDATE public."Products" SET "Cents" = {cents} WHERE "Id" = {product}'
 
 
+def choose_requests(seed: object, percent: dict[str, int] = PERCENT) -> Iterator[Request]:
+    """Yields requests without end. Each hundred has exactly the given mix, so that short rounds are comparable."""
+    chance = random.Random(str(seed))
+    products = range(1, PRODUCTS + 1)
+    popularity = list(itertools.accumulate(rank ** -ZIPF_EXPONENT for rank in products))
+    kinds = list(Counter(percent).elements())
+    while True:
+        chance.shuffle(kinds)
+        for kind in kinds:
+            if kind == CATEGORY:
+                yield kind, chance.randint(1, CATEGORIES)
+            elif kind == CHANGE:
+                yield kind, chance.choice(products)
+            else:
+                yield kind, chance.choices(products, cum_weights=popularity)[0]
+
+
+def list_all_pages(times: int) -> Iterator[Request]:
+    """Yields each page several times in a row, so that the load balancer asks as many instances for it."""
+    for kind, count in ((PRODUCT, PRODUCTS), (CATEGORY, CATEGORIES)):
+        for number in range(count, 0, -1):
+            yield from [(kind, number)] * times
+
+
+def percentile(values: list[float], rank: int) -> float:
+    return sorted(values)[len(values) * rank // 100]
+
+
 class Instance:
     """The load balancer's connections to one instance of the shop."""
 
@@ -57,6 +93,10 @@ class Instance:
                 return reader, writer
             writer.close()
         return await asyncio.open_connection("127.0.0.1", self.port, limit=1 << 20)
+
+    def close(self) -> None:
+        while self.idle:
+            self.idle.pop()[1].close()
 
     async def send(self, request):
         """Returns the head and the body of the response. Raises OSError unless the status is 2xx."""
@@ -85,95 +125,83 @@ class Customer:
     cart_size: int = 0
 
 
-class Traffic:
-    """A scope that sends requests from a thread of its own. Assign `instances` to change the load balancer's list."""
+@dataclass
+class Outcomes:
+    """The latencies by kind of request, and the wrong responses."""
 
-    def __init__(self, instances, seed):
+    latencies: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    staleness: list[float] = field(default_factory=list)
+    failures: Counter[str] = field(default_factory=Counter)
+    lost_carts: int = 0
+
+    def summarize(self) -> dict[str, Any]:
+        latencies = list(itertools.chain(*self.latencies.values()))
+        return {"requests": len(latencies), "p99": percentile(latencies, 99), "latencies": self.latencies,
+                "stale": len(self.staleness), "staleness": max(self.staleness, default=0),
+                "lost_cart": self.lost_carts, "failed": self.failures.total()}
+
+
+class Traffic:
+    """Sends requests to the instances of one shop in turn. Assign `instances` to change the load balancer's list."""
+
+    def __init__(self, instances: list[Instance]) -> None:
         self.instances = instances
-        self.chance = random.Random(seed)
+        self.pages = STRINGS
+        self.psql: Callable[[str], None] | None = None  # A Postgres.session that changes the prices instead.
+        self.outcomes = Outcomes()
         self.turns = itertools.count()
         self.next_cents = itertools.count(INITIAL_CENTS + 1)  # Prices only rise, so a lower price is a stale one.
-        self.changes = defaultdict(list)  # For each product, the new cents and the time of their acknowledgement.
-        self.stale_reads = []  # The start of each stale read, and how long its price had been outdated by then.
-        self.psql = None  # Assign a Postgres.session to change prices there instead of through the shop.
+        # For each product, the new cents and the time of their acknowledgement.
+        self.changes: dict[int, list[tuple[int, float]]] = defaultdict(list)
         self.customers = [Customer() for _ in range(CUSTOMERS)]
-        self.locks = defaultdict(asyncio.Lock)
-        self.tasks, self.results = [], []
-        self.failures = Counter()
-        self.error = None
-        self.is_stopping = False
-        self.thread = threading.Thread(target=self.run)
+        self.next_customer = itertools.cycle(range(CUSTOMERS))
+        self.locks: dict[object, asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.is_stopping = True
-        self.thread.join()
-        if self.error:
-            raise self.error
-
-    def summarize(self, start, end):
-        """Returns the figures of the requests that were scheduled between two values of time.monotonic()."""
-        results = [result for result in self.results if start <= result[0] < end]
-        latencies = sorted(latency for _, latency, _ in results)
-        outcomes = [outcome for _, _, outcome in results]
-        counts = {outcome: outcomes.count(outcome) for outcome in ("stale", "lost_cart", "failed")}
-        staleness = max((age for began, age in self.stale_reads if start <= began < end), default=0)
-        p99 = latencies[len(latencies) * 99 // 100]
-        return {"requests": len(results), "p99": p99, "staleness": staleness, **counts}
-
-    def run(self):
-        try:
-            asyncio.run(self.send_on_schedule())
-        except Exception as error:
-            self.error = error
-
-    async def send_on_schedule(self):
-        products = range(1, PRODUCTS + 1)
-        popularity = list(itertools.accumulate(rank ** -ZIPF_EXPONENT for rank in products))
-        customers = itertools.cycle(range(CUSTOMERS))
-        scheduled = time.monotonic()
-        while not self.is_stopping:
-            [kind] = self.chance.choices(list(PERCENT), PERCENT.values())
-            [product] = self.chance.choices(products, cum_weights=popularity)
-            if kind == "product":
-                request = self.read_page(f"/products/{product}")
-            elif kind == "category":
-                request = self.read_page(f"/categories/{self.chance.randint(1, CATEGORIES)}")
-            elif kind == "cart":
-                request = self.add_to_cart(next(customers), product)
-            else:
-                request = self.change_price_and_look(self.chance.choice(products))
-            self.start(scheduled, request)
-            scheduled += 1 / REQUESTS_PER_SECOND
+    async def send_on_schedule(self, requests: Iterator[Request], seconds: float, rate: float = REQUESTS_PER_SECOND,
+                               action: Awaitable[None] | None = None) -> None:
+        """Starts `rate` requests a second for some seconds, or until `action` has completed if that takes longer."""
+        tasks = [asyncio.ensure_future(action or asyncio.sleep(0))]
+        start = time.monotonic()
+        for index, request in enumerate(requests):
+            scheduled = start + index / rate
             await asyncio.sleep(scheduled - time.monotonic())
-        for task in self.tasks:  # A price change can still add a task.
-            await task
+            if index >= seconds * rate and tasks[0].done():
+                break
+            tasks.append(asyncio.ensure_future(self.visit(*request, scheduled)))
+        await asyncio.gather(*tasks)
 
-    def start(self, scheduled, request):
-        self.tasks.append(asyncio.ensure_future(self.record(scheduled, request)))
+    async def send_at_once(self, requests: Iterator[Request]) -> None:
+        """Sends all requests from several callers, each of which waits only for its previous response."""
+        async def call() -> None:
+            for request in requests:
+                await self.visit(*request, time.monotonic())
 
-    async def record(self, scheduled, request):
+        await asyncio.gather(*(call() for _ in range(BUSY_CALLERS)))
+
+    async def visit(self, kind: str, number: int, scheduled: float) -> None:
+        if kind == CART:
+            request = self.add_to_cart(next(self.next_customer), number)
+        elif kind == CHANGE:
+            request = self.change_price(number)
+        else:
+            request = self.read_page(f"{self.pages}/{'categories' if kind == CATEGORY else 'products'}/{number}")
         try:
-            outcome = await asyncio.wait_for(request, TIMEOUT_SECONDS)
+            await asyncio.wait_for(request, TIMEOUT_SECONDS)
         except REQUEST_ERRORS as error:
-            outcome = "failed"
-            self.failures[f"{request.__name__}: {error!r}"] += 1
-        self.results.append((scheduled, time.monotonic() - scheduled, outcome))
+            self.outcomes.failures[f"{kind}: {error!r}"] += 1
+        self.outcomes.latencies[kind].append(time.monotonic() - scheduled)
+        if kind == CHANGE:
+            await self.visit(READ_AFTER_CHANGE, number, time.monotonic())
 
-    async def read_page(self, path):
+    async def read_page(self, path: str) -> None:
         began = time.monotonic()
         _, body = await self.send("GET", path)
         missed_changes = [acknowledged for product, shown in read_prices(body).items()
                           for cents, acknowledged in self.changes[product] if cents > shown and acknowledged < began]
-        if not missed_changes:
-            return "ok"
-        self.stale_reads.append((began, began - min(missed_changes)))
-        return "stale"
+        if missed_changes:
+            self.outcomes.staleness.append(began - min(missed_changes))
 
-    async def change_price_and_look(self, product):
+    async def change_price(self, product: int) -> None:
         async with self.locks["product", product]:
             cents = next(self.next_cents)
             if self.psql:
@@ -182,8 +210,6 @@ class Traffic:
             else:
                 await self.send("PUT", f"/products/{product}/cents/{cents}")
             self.changes[product].append((cents, time.monotonic()))
-        self.start(time.monotonic(), self.read_page(f"/products/{product}"))
-        return "ok"
 
     async def add_to_cart(self, number, product):
         async with self.locks["customer", number]:
@@ -193,7 +219,8 @@ class Traffic:
                 customer.cookie = f"Cookie: {cookie[1].decode()}\r\n"
             previous_size = customer.cart_size
             customer.cart_size = len(body.partition(b":")[2].split())
-            return "ok" if customer.cart_size > previous_size else "lost_cart"
+            if customer.cart_size <= previous_size:
+                self.outcomes.lost_carts += 1
 
     async def send(self, method, path, headers=""):
         """Sends a request to the next instance that accepts a connection. A request that was sent is not repeated."""

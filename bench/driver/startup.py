@@ -5,10 +5,10 @@ import random
 import statistics
 import time
 
-from minimal_app import Application, Server, calls, concurrently, embedded_settings
+from minimal_app import CLIENT, EMBEDDED, Application, Server, calls, concurrently, embedded_settings
 from processes import KEY_COUNT, Processes, next_port
 from rounds import progress
-from shop import CLIENT, EMBEDDED, MICROSOFT
+from shop_deployment import MICROSOFT
 
 READS, KEYS, TAG_REMOVALS, IDLE_SECONDS = 3000, 300, 20, 2
 READS_PER_SECOND, ZIPF_SECONDS = 200, 15

@@ -6,13 +6,13 @@ A run has the data of only its own sections, so the functions here take the page
 from dataclasses import dataclass
 
 import charts
-import shop
-import shop_traffic
 from markup import read_number, read_tables
 from resp_servers import PINYON
+from shop_deployment import FUSION, MICROSOFT
 
-SHOP_PHASES = {"cold": "Cold start", "steady": "Steady state", "deployment": "Rolling deployment", "kill": "Kill"}
-STEADY, DEPLOYMENT, KILL = SHOP_PHASES["steady"], SHOP_PHASES["deployment"], SHOP_PHASES["kill"]
+STEADY, BUSY, DEPLOYMENT, KILL = "Steady state", "Busy", "Rolling deployment", "Kill"
+SHOP_PHASES = {"cold": "Cold start", "steady": STEADY, "busy": BUSY, "steady-objects": f"{STEADY}, objects",
+               "busy-objects": f"{BUSY}, objects", "deployment": DEPLOYMENT, "kill": KILL}
 
 # A selection maps a description to a row of the page: its section, the first header cell of its table, and its label.
 OVERVIEW = {
@@ -24,6 +24,10 @@ OVERVIEW = {
     "CPU per request in a deployment": ("shop", DEPLOYMENT, "CPU per request"),
 }
 SHOP = OVERVIEW | {
+    "CPU per request of a busy shop": ("shop", BUSY, "CPU per request"),
+    "CPU per request with cached objects": ("shop", SHOP_PHASES["steady-objects"], "CPU per request"),
+    "CPU per request of a busy shop with cached objects": ("shop", SHOP_PHASES["busy-objects"], "CPU per request"),
+    "Statements in PostgreSQL": ("shop", STEADY, "Statements"),
     "Memory in a deployment": ("shop", DEPLOYMENT, "Memory"),
     "Queries after a kill (Redis has no replica)": ("shop", KILL, "Queries"),
     "Lost carts after a kill": ("shop", KILL, "Lost carts"),
@@ -85,13 +89,11 @@ def read_row(section, cells):
 
 def draw_overview(texts):
     """Returns the README's chart."""
-    rows = {description: [(read_number(median), median) for median in (row.ours, *row.others.values())]
+    rows = {description: [(read_number(median), median)
+                          for median in (row.ours, row.others[MICROSOFT], row.others[FUSION])]
             for description, row in select(texts, OVERVIEW).items()}
     rival = ["with Redis", "and invalidation code"]
     columns = {"Pinyon, embedded": ["no cache server,", "no invalidation code"],
                "MS HybridCache": rival, "FusionCache": rival}
-    seconds = shop.PHASE_SECONDS["steady"]
-    notes = [f"{seconds * shop_traffic.REQUESTS_PER_SECOND:,} requests in {seconds} seconds, on two shared cores; "
-             "medians of the rounds. Memory includes Redis.",
-             "Pinyon has automatic tags. Its queries include one read after each commit."]
+    notes = ["Medians of the rounds, on two shared cores. Memory includes Redis."]
     return charts.table_chart("A shop with three instances on PostgreSQL (lower is better)", columns, rows, notes)

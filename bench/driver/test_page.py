@@ -9,6 +9,7 @@ from pathlib import Path
 import page
 import page_update
 import shop
+import shop_traffic
 import summary
 from builds import ROOT
 from markup import duration, rate, read_number, size
@@ -19,16 +20,23 @@ OLD = {"date": "2020-01-01", "revision": "aaaa", "machine": "Two cores", "versio
 NEW = OLD | {"date": "2020-02-02", "revision": "bbbb", "machine": "Four cores"}
 
 
-def shop_round(seconds):
-    sample = {"seconds": 10, "requests": 100, "queries": 30, "product_queries": 20, "list_queries": 10, "stale": 0,
-              "lost_cart": 0, "failed": 0, "staleness": 1, "p99": seconds, "cpu": seconds, "memory": 2**29}
-    return dict.fromkeys(shop.PHASE_SECONDS, sample)
+def shop_round(seconds: float) -> shop.Sample:
+    return dict.fromkeys(page.SHOP_MEASURES, 1) | {
+        "stale": 0, "lost_cart": 0, "failed": 0, "p99": seconds, "cpu": seconds, "memory": 2**29,
+        "is_compiling": False, "latencies": dict.fromkeys(shop_traffic.KINDS, [seconds])}
+
+
+def shop_data(seconds: dict[str, float]) -> dict[str, shop.Rounds]:
+    """Returns all phases. A cache that `seconds` does not name takes two seconds."""
+    rounds = dict.fromkeys(summary.SHOP_PHASES, 5) | {"warmup": 1, "warmup-objects": 1, "psql": 1}
+    return {phase: {cache: [shop_round(seconds.get(cache, 2)) for _ in range(count)] for cache in shop.CACHES}
+            for phase, count in rounds.items()}
 
 
 def sample_data(name, pinyon_seconds):
     """Returns five rounds for the local, hybrid, memory or shop section. The other caches take two seconds."""
     if name == "shop":
-        return {cache: [shop_round(pinyon_seconds if cache.startswith("Pinyon") else 2)] * 5 for cache in shop.CACHES}
+        return shop_data({shop.PINYON: pinyon_seconds})
     if name == "memory":
         samples = [dict.fromkeys(("empty", "overhead", "overhead_with_ttl", "connections"), 1)] * 5
         return {"entries": 1, "connections": 1, "servers": {"Pinyon": samples, "Redis": samples}}
@@ -79,8 +87,8 @@ class WriteSectionTests(unittest.TestCase):
     def test_the_section_on_the_shop_changes_the_overview_too(self):
         self.assertEqual(self.find_changes("shop"), {"## A shop on four caches", "shop.svg", "overview.svg"})
 
-    def test_the_summary_and_the_overview_compare_automatic_tags_with_each_alternative(self):
-        data = sample_data("shop", 1) | {shop.AUTOMATIC: [shop_round(3)] * 5, shop.FUSION: [shop_round(4)] * 5}
+    def test_the_summary_and_the_overview_compare_the_first_column_with_each_alternative(self):
+        data = shop_data({shop.PINYON: 3, shop.LISTENER: 1, shop.FUSION: 4, shop.FLOOR: 1})
 
         page.write_section(self.target, "shop", {"environment": OLD, "data": data})
 
@@ -88,14 +96,23 @@ class WriteSectionTests(unittest.TestCase):
         self.assertEqual(re.findall(r">(\S+ s)<", self.read("benchmarks/overview.svg")),
                          ["3.00 s", "2.00 s", "4.00 s"] * 3)
 
-    def test_failed_requests_have_a_row_only_if_some_round_has_any(self):
-        data = sample_data("shop", 1)
-        data[shop.CLIENT][0] = shop_round(1) | {"kill": shop_round(1)["kill"] | {"failed": 1}}
+    def test_failed_requests_have_a_row_only_for_the_kill_or_if_some_round_has_any(self):
+        data = shop_data({})
+        data["busy"][shop.LISTENER][0]["failed"] = 1
 
         page.write_section(self.target, "shop", {"environment": OLD, "data": data})
 
-        self.assertEqual(self.read_rows("Failed requests |"),
-                         ["| Failed requests | 0 | 0 | 0 (0–1) | 0 | 0 | tie; tie |"])
+        self.assertEqual(self.read_rows("Failed requests |"), [
+            "| Failed requests | 0 | 0 (0–1) | 0 | 0 | 0 | tie; tie |",
+            "| Failed requests | 0 | 0 | 0 | 0 | 0 | tie; tie |"])
+
+    def test_the_page_names_a_shop_whose_warm_up_ran_out_of_time(self) -> None:
+        data = shop_data({})
+        data["warmup"][shop.FUSION][0]["is_compiling"] = True
+
+        page.write_section(self.target, "shop", {"environment": OLD, "data": data})
+
+        self.assertEqual(re.findall(r"had not ended.*\*\* (.*)\.", self.read()), [shop.FUSION])
 
     def test_every_section_begins_with_its_command(self):
         self.write("memory", NEW)
@@ -135,8 +152,10 @@ class WriteSectionTests(unittest.TestCase):
         self.assertEqual(set(setups), {heading for heading, _ in page.SECTIONS.values()})
         self.assertEqual(self.read_parts(), committed)
 
-    def test_the_committed_page_has_every_row_of_the_summary_and_the_overview(self):
+    def test_the_page_has_every_row_of_the_summary_and_the_overview(self):
         self.copy_committed_page()
+
+        self.write("shop", NEW)
 
         for description in summary.SHOP | summary.OPERATIONS:
             self.assertRegex(self.read_parts()["## Summary"], rf"\| \[?{re.escape(description)}(\]| \|)")

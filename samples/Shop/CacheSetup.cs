@@ -2,108 +2,84 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon;
 using StackExchange.Redis;
 using ZiggyCreatures.Caching.Fusion;
-using ZiggyCreatures.Caching.Fusion.Locking.Distributed.Redis;
 
 namespace Shop;
 
 /// <summary>Registers a <see cref="HybridCache"/> for the pages and a distributed cache for the sessions.</summary>
-/// <remarks>
-/// All caches have the same L1 size and expiration. Fail-safe and factory timeouts are off, because the shop prefers
-/// waiting to showing an old price.
-/// </remarks>
+/// <remarks>Every cache has its default settings, except that all entries have the same lifetime.</remarks>
 internal static class CacheSetup
 {
-    private const int LocalBytes = 16 << 20;
-
-    /// <summary>The default of both Pinyon and Microsoft's HybridCache.</summary>
-    private static readonly TimeSpan Expiration = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Lifetime = TimeSpan.FromHours(1);
 
     /// <summary>Registers the cache that the setting <c>Cache</c> names, and the matching catalog.</summary>
     public static void AddConfiguredCache(this WebApplicationBuilder builder)
     {
+        IServiceCollection services = builder.Services;
         switch (builder.Configuration["Cache"])
         {
-            case "PinyonAutomatic":
-                AddPinyonWithAutomaticTags(builder);
-                builder.Services.AddSingleton<Catalog>();
-                return;
             case "Pinyon": // Embedded, or a client if the configuration has Pinyon:Servers.
                 AddPinyon(builder);
+                services.AddSingleton<Catalog, TaggedCatalog>();
+                break;
+            case "PinyonAutomatic":
+                AddPinyon(builder).AddEntityFrameworkCore<ShopDatabase>();
+                services.AddSingleton<Catalog>();
+                break;
+            case "PinyonListener":
+                // Follows the changes of other programs. PostgreSQL needs wal_level=logical, and:
+                // CREATE PUBLICATION pinyon FOR TABLE "Products", "DataProtectionKeys"
+                AddPinyon(builder).AddEntityFrameworkCore<ShopDatabase>().AddPostgreSqlListener<ShopDatabase>();
+                services.AddSingleton<Catalog>();
                 break;
             case "Microsoft":
-                // Nothing invalidates the L1 of other instances, so the usual advice is a short L1 expiration.
-                AddRedisAndMemoryCache(builder);
-                builder.Services.AddHybridCache(options => options.DefaultEntryOptions =
-                    new() { Expiration = Expiration, LocalCacheExpiration = TimeSpan.FromSeconds(10) });
+                AddRedis(builder);
+                services.AddHybridCache(options => options.DefaultEntryOptions =
+                    new() { Expiration = Lifetime, LocalCacheExpiration = Lifetime });
+                services.AddSingleton<Catalog, TaggedCatalog>();
                 break;
             case "FusionCache":
                 AddFusionCache(builder);
+                services.AddSingleton<Catalog, TaggedCatalog>();
+                break;
+            case "Floor":
+                services.AddDistributedMemoryCache().AddSingleton<HybridCache, FloorCache>().AddSingleton<Catalog>();
                 break;
             case "None":
-                builder.Services.AddDistributedMemoryCache().AddHybridCache(options => options.DefaultEntryOptions =
+                services.AddDistributedMemoryCache().AddHybridCache(options => options.DefaultEntryOptions =
                     new() { Flags = HybridCacheEntryFlags.DisableLocalCache });
+                services.AddSingleton<Catalog>();
                 break;
             default:
                 throw new InvalidOperationException(
-                    "Set Cache to Pinyon, PinyonAutomatic, Microsoft, FusionCache or None.");
+                    "Set Cache to Pinyon, PinyonAutomatic, PinyonListener, Microsoft, FusionCache, Floor or None.");
         }
-
-        builder.Services.AddSingleton<Catalog, TaggedCatalog>();
     }
 
     // In production, the instances find each other through the database.
     private static PinyonBuilder AddPinyon(WebApplicationBuilder builder) => builder.AddPinyon()
-        .AddHybridCache(options => options.MaxLocalBytes = LocalBytes)
+        .AddHybridCache(options => options.DefaultEntryOptions =
+            new() { Expiration = Lifetime, LocalCacheExpiration = Lifetime })
         .AddDistributedCache()
         .UseDatabaseDiscovery<ShopDatabase>()
         .AddHealthCheck();
 
-    private static void AddPinyonWithAutomaticTags(WebApplicationBuilder builder)
-    {
-        PinyonBuilder pinyon = AddPinyon(builder).AddEntityFrameworkCore<ShopDatabase>();
-        if (builder.Configuration.GetConnectionString("PostgreSql") is not null)
-        {
-            // Follows the changes of other programs. The database needs wal_level=logical, and:
-            // CREATE PUBLICATION pinyon FOR TABLE "Products", "DataProtectionKeys"
-            pinyon.AddPostgreSqlListener<ShopDatabase>();
-        }
-    }
-
-    // The shared connection, circuit breaker, timeouts, background writes and jitter are those that FusionCache's
-    // "Step by Step" guide recommends. A binary serializer spares it the cost of escaping HTML as JSON.
     private static void AddFusionCache(WebApplicationBuilder builder)
     {
-        Func<Task<IConnectionMultiplexer>> connect = AddRedisAndMemoryCache(builder);
+        Func<Task<IConnectionMultiplexer>> connect = AddRedis(builder);
         builder.Services.AddFusionCache()
-            .WithOptions(options =>
-            {
-                options.DistributedCacheCircuitBreakerDuration = TimeSpan.FromSeconds(2);
-                options.TagsDefaultEntryOptions.DistributedCacheHardTimeout = TimeSpan.FromSeconds(2);
-            })
-            .WithDefaultEntryOptions(new FusionCacheEntryOptions
-            {
-                Duration = Expiration,
-                Size = SampleData.MeanPageBytes, // The HybridCache interface cannot pass an entry's own size.
-                DistributedCacheHardTimeout = TimeSpan.FromSeconds(2),
-                AllowBackgroundDistributedCacheOperations = true,
-                JitterMaxDuration = TimeSpan.FromSeconds(2),
-            })
-            .WithCysharpMemoryPackSerializer()
-            .WithRegisteredMemoryCache()
+            .WithDefaultEntryOptions(options => options.Duration = Lifetime)
+            .WithSystemTextJsonSerializer()
             .WithRegisteredDistributedCache()
             .WithStackExchangeRedisBackplane(options => options.ConnectionMultiplexerFactory = connect)
-            .WithDistributedLocker(new RedisDistributedLocker(
-                new RedisDistributedLockerOptions { ConnectionMultiplexerFactory = connect }))
             .AsHybridCache();
     }
 
-    /// <summary>Registers L1 and L2, and returns a function that gives the instance's one Redis connection.</summary>
-    private static Func<Task<IConnectionMultiplexer>> AddRedisAndMemoryCache(WebApplicationBuilder builder)
+    /// <summary>Registers Redis as L2, and returns a function that gives the instance's one connection.</summary>
+    private static Func<Task<IConnectionMultiplexer>> AddRedis(WebApplicationBuilder builder)
     {
         IConnectionMultiplexer redis = ConnectionMultiplexer.Connect(
             builder.Configuration.GetConnectionString("Redis")!, options => options.AbortOnConnectFail = false);
         Func<Task<IConnectionMultiplexer>> connect = () => Task.FromResult(redis);
-        builder.Services.AddMemoryCache(options => options.SizeLimit = LocalBytes);
         builder.Services.AddStackExchangeRedisCache(options => options.ConnectionMultiplexerFactory = connect);
         return connect;
     }

@@ -2,19 +2,19 @@ using System.Net;
 
 namespace Shop;
 
-/// <summary>Renders the shop's pages.</summary>
+/// <summary>Renders the shop's pages. A page that does not exist is an empty string.</summary>
 internal static class Html
 {
     public static string Home() => List(
         "Shop",
         Enumerable.Range(1, SampleData.CategoryCount).Select(id => $"""<a href="/categories/{id}">Aisle {id}</a>"""));
 
-    public static string Category(int id, IEnumerable<Offer> offers) => List(
+    public static string Category(int id, List<Offer> offers) => offers.Count == 0 ? "" : List(
         $"Aisle {id}",
         offers.Select(offer =>
             $"""<a href="/products/{offer.Id}">{Encode(offer.Name)}</a> {Price(offer.Id, offer.Cents)}"""));
 
-    public static string Product(Product product) => $"""
+    public static string Product(Product? product) => product is null ? "" : $"""
         {Heading(product.Name)}
         {Price(product.Id, product.Cents)}
         <form method="post" action="/cart/{product.Id}"><button>Add to cart</button></form>

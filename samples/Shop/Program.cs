@@ -1,4 +1,5 @@
 // A shop that runs as several instances. It knows only HybridCache and sessions: the configuration selects the cache.
+using System.Runtime;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.Caching.Hybrid;
@@ -33,6 +34,13 @@ app.MapGet("/categories/{id:int}", async (int id, Catalog catalog, CancellationT
     Page(await catalog.GetCategoryPageAsync(id, token)));
 app.MapGet("/products/{id:int}", async (int id, Catalog catalog, CancellationToken token) =>
     Page(await catalog.GetProductPageAsync(id, token)));
+
+// The same pages, rendered for each request from cached objects.
+app.MapGet("/objects/categories/{id:int}", async (int id, Catalog catalog, CancellationToken token) =>
+    Page(Html.Category(id, await catalog.GetOffersAsync(id, token))));
+app.MapGet("/objects/products/{id:int}", async (int id, Catalog catalog, CancellationToken token) =>
+    Page(Html.Product(await catalog.GetProductAsync(id, token))));
+
 app.MapPut("/products/{id:int}/cents/{cents:int:min(1)}", async (int id, int cents, Catalog catalog) =>
     await catalog.SetPriceAsync(id, cents) is null ? Results.NotFound() : Results.NoContent());
 if (app.Services.GetRequiredService<Catalog>() is TaggedCatalog)
@@ -56,7 +64,13 @@ app.MapPost("/cart/{id:int}", async (int id, HttpContext context, CancellationTo
 });
 
 PinyonNode? node = app.Services.GetService<PinyonNode>();
-app.MapGet("/status", () => new { Environment.ProcessId, Queries = queries.Count, Members = node?.Members.Length });
+app.MapGet("/status", () => new
+{
+    Environment.ProcessId,
+    Queries = queries.Count,
+    Members = node?.Members.Length,
+    CompiledMethods = JitInfo.GetCompiledMethodCount(),
+});
 if (node is null)
 {
     app.MapGet("/healthz/ready", () => "ready");

@@ -8,9 +8,6 @@ internal static class SampleData
 {
     public const int CategoryCount = 20;
 
-    /// <summary>The mean of page sizes that are spread evenly on a logarithmic scale: 199 KB / ln 200.</summary>
-    public const int MeanPageBytes = 38 << 10;
-
     private const int ProductCount = 1000;
 
     private static readonly string[] Words =
