@@ -4,4 +4,8 @@ namespace Pinyon.Store;
 /// <param name="Key">A copy of the entry's key.</param>
 /// <param name="Version">The entry's current version.</param>
 /// <param name="Usage">The entry's current access frequency and remaining idle time.</param>
-internal readonly record struct LoggedRead(ReadOnlyMemory<byte> Key, ulong Version, EntryUsage Usage);
+internal readonly record struct LoggedRead(ReadOnlyMemory<byte> Key, ulong Version, EntryUsage Usage)
+{
+    /// <summary>Whether the read was logged because it postponed the entry's expiration into a later step.</summary>
+    public bool IsIdleRestart { get; init; }
+}

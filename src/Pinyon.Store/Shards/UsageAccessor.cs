@@ -82,7 +82,7 @@ internal sealed class UsageAccessor(Lock shardLock, ReadBuffer readBuffer, Entry
                     if (!isTaken) return;
                     if (DescribeLocked(hash, now) is not { } read) continue;
                     keyBytes += read.Key.Length;
-                    target.Add(read);
+                    target.Add(read with { IsIdleRestart = isIdleRestart });
                 }
             }
         }

@@ -124,6 +124,51 @@ public sealed class InvalidationSweeperTests : IDisposable
         }
     }
 
+    [Fact]
+    public void Steady_tag_removals_share_a_sweep_every_five_seconds()
+    {
+        for (int tick = 0; tick < 100; tick++) RemoveAndTick();
+
+        int sweeps = Enumerable.Range(0, 500).Count(_ => RemoveAndTick());
+
+        sweeps.ShouldBe(10);
+    }
+
+    [Fact]
+    public void A_few_removals_after_a_quiet_period_are_swept_at_the_next_tick()
+    {
+        for (int tick = 0; tick < 20; tick++) RemoveAndTick();
+
+        for (int tick = 0; tick < 150; tick++) _sweep.Tick(isUrgent: false);
+
+        (RemoveAndTick(), RemoveAndTick()).ShouldBe((true, true));
+    }
+
+    [Theory]
+    [InlineData("clear")]
+    [InlineData("urgent")]
+    [InlineData("eviction")]
+    public void A_clear_an_urgent_sweep_and_an_eviction_do_not_wait_during_steady_removals(string cause)
+    {
+        for (int tick = 0; tick < 20; tick++) RemoveAndTick();
+        _store.Statistics.Entries.ShouldBe(1);
+
+        if (cause is "clear") _watermarks.RaiseGroup(_clock.Next());
+        if (cause is "eviction") _sweep.StepIfWorthwhile(count: 1000);
+        else _sweep.Tick(isUrgent: cause is "urgent");
+
+        _store.Statistics.Entries.ShouldBe(0);
+    }
+
+    // Returns whether the tick has freed the removed entry.
+    private bool RemoveAndTick()
+    {
+        Write("tree", 40_000, "tree");
+        _watermarks.RaiseTag("tree"u8, _clock.Next());
+        _sweep.Tick(isUrgent: false);
+        return _store.Statistics.Entries == 0;
+    }
+
     private void Write(string key, int length, params string[] tags)
     {
         var prefix = new EntryPrefix { Tags = tags.Length == 0 ? default : TagList.Encode(tags) };

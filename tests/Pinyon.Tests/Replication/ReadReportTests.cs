@@ -48,8 +48,50 @@ public sealed class ReadReportTests : IAsyncDisposable
         async Task ReadAsync()
         {
             await _cluster.GetAsync(_cluster.Owner);
-            await Task.Delay(TimeSpan.FromMilliseconds(300), _cluster.Time);
+            await Task.Delay(TimeSpan.FromMilliseconds(1_300), _cluster.Time);
         }
+    });
+
+    [Fact]
+    public void Occasional_reads_of_different_keys_share_one_report_a_second() => _cluster.Run(async () =>
+    {
+        foreach (CacheKey key in await SetKeysAsync(50, timeToIdle: null))
+        {
+            await _cluster.GetAsync(_cluster.Owner, key);
+            await Task.Delay(TimeSpan.FromMilliseconds(100), _cluster.Time);
+        }
+
+        CountReports(_cluster.Replica).ShouldBeInRange(4, 5);
+    });
+
+    [Theory]
+    [InlineData(100, null)]
+    [InlineData(1, 2)]
+    public void Many_reads_or_a_postponed_expiration_are_reported_at_the_next_tick(int count, int? idleSeconds) =>
+        _cluster.Run(async () =>
+        {
+            CacheKey[] keys = await SetKeysAsync(count, idleSeconds * TimeSpan.FromSeconds(1));
+            await Task.Delay(TimeSpan.FromMilliseconds(550), _cluster.Time);
+
+            foreach (CacheKey key in keys) await _cluster.GetAsync(_cluster.Owner, key);
+            await Task.Delay(TimeSpan.FromMilliseconds(110), _cluster.Time);
+
+            CountReports(_cluster.Replica).ShouldBe(1);
+        });
+
+    [Fact]
+    public void A_report_that_has_waited_does_not_extend_the_time_to_idle() => _cluster.Run(async () =>
+    {
+        // A store logs reads from the first tick after its first write.
+        await _cluster.SetAsync(_cluster.Owner, "nut");
+        await Task.Delay(TimeSpan.FromMilliseconds(150), _cluster.Time);
+        CacheKey[] keys = await SetKeysAsync(1, TimeSpan.FromSeconds(3));
+        await _cluster.GetAsync(_cluster.Owner, keys[0]);
+
+        await Task.Delay(TimeSpan.FromMilliseconds(3_200), _cluster.Time);
+
+        CountReports(_cluster.Replica).ShouldBe(1);
+        (await _cluster.TextAtAsync(_cluster.Replica, keys[0])).ShouldBeNull();
     });
 
     [Fact]
@@ -68,6 +110,19 @@ public sealed class ReadReportTests : IAsyncDisposable
         await Task.Delay(TimeSpan.FromSeconds(4), _cluster.Time);
         sender.IsBackedUp.ShouldBeFalse();
     });
+
+    // The keys have the same owner and replica as the cluster's key.
+    private async Task<CacheKey[]> SetKeysAsync(int count, TimeSpan? timeToIdle)
+    {
+        CacheKey[] keys = [.. Enumerable.Range(0, count).Select(number => new CacheKey($"{{pine}}{number}"))];
+        var value = new CacheValue("nut"u8.ToArray()) { TimeToIdle = timeToIdle };
+        foreach (CacheKey key in keys)
+        {
+            await _cluster.On(_cluster.Owner).SetAsync(key, value, TestContext.Current.CancellationToken);
+        }
+
+        return keys;
+    }
 
     private int CountReports(string to) =>
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(to), PeerOperation.ReportReads);

@@ -15,6 +15,10 @@ internal sealed class InvalidationSweeper(
     // removals a sweep is always due, and most sweeps find little. A token bucket settles the conflict: examining an
     // entry costs one token, time adds tokens slowly, and removing an entry adds many. The sweep therefore runs at full
     // speed after a quiet period and for as long as it frees memory, and slowly otherwise.
+    //
+    // A sweep examines every entry, however few were removed, so steady removals should share one. A second bucket
+    // therefore limits how often the maintenance begins a sweep. Memory that is needed does not wait for it: a write
+    // that evicts advances the sweep itself.
 
     /// <summary>The number of entries that a sweep examines while it holds the lock.</summary>
     public const int EntriesPerStep = 2_000;
@@ -26,12 +30,20 @@ internal sealed class InvalidationSweeper(
     /// <summary>The tokens for removing an entry, to which each eight bytes of its value add one.</summary>
     private const int TokensPerRemoval = 32;
 
+    /// <summary>The maintenance ticks (5 s) between the beginnings of two sweeps, under steady removals.</summary>
+    private const int TicksPerSweep = 50;
+
+    /// <summary>After a quiet period, five sweeps may begin without a delay.</summary>
+    private const int MaxSavedTicks = 5 * TicksPerSweep;
+
     private readonly Lock _lock = new();
     private ulong _cursor;
     private long _sweepingRaiseCount;
     private long _sweptRaiseCount;
     private long _tokens = MaxTokens;
     private long _removedEntries;
+    private long _sweepingClearCount;
+    private int _savedTicks = MaxSavedTicks;
 
     /// <summary>
     /// The <see cref="InvalidationWatermarks.RaiseCount"/> up to which all invalidated entries have been removed.
@@ -43,15 +55,16 @@ internal sealed class InvalidationSweeper(
 
     private bool IsDue => SweptRaiseCount != watermarks.RaiseCount;
 
-    /// <summary>Advances the sweep as part of the periodic maintenance.</summary>
+    /// <summary>Advances the sweep as part of the periodic maintenance. Calls must not run concurrently.</summary>
     /// <param name="isUrgent">Whether to run at full speed, even if that frees little memory.</param>
     public void Tick(bool isUrgent)
     {
         lock (_lock) _tokens = Math.Min(_tokens + TokensPerTick, MaxTokens);
+        _savedTicks = Math.Min(_savedTicks + 1, MaxSavedTicks);
         for (int step = 0; step < MaxStepsPerTick && IsDue; step++)
         {
-            if (isUrgent) Step(EntriesPerStep);
-            else StepIfWorthwhile(EntriesPerStep);
+            if (!isUrgent && !TryTakeTurn()) return;
+            Step(EntriesPerStep);
         }
     }
 
@@ -68,7 +81,12 @@ internal sealed class InvalidationSweeper(
         lock (_lock)
         {
             if (!IsDue) return false;
-            if (_cursor == 0) _sweepingRaiseCount = watermarks.BeginSweep();
+            if (_cursor == 0)
+            {
+                _sweepingClearCount = watermarks.ClearCount;
+                _sweepingRaiseCount = watermarks.BeginSweep();
+            }
+
             long removedBefore = _removedEntries;
             _tokens = Math.Max(0, _tokens - count);
 
@@ -82,6 +100,20 @@ internal sealed class InvalidationSweeper(
             }
 
             return _removedEntries > removedBefore;
+        }
+    }
+
+    // Returns whether the maintenance may take a step. The sweep after a clear frees every entry that it examines.
+    private bool TryTakeTurn()
+    {
+        lock (_lock)
+        {
+            if (_tokens <= 0) return false;
+            if (_cursor != 0 || _sweepingClearCount != watermarks.ClearCount) return true;
+            if (_savedTicks < TicksPerSweep) return false;
+
+            _savedTicks -= TicksPerSweep;
+            return true;
         }
     }
 

@@ -12,7 +12,7 @@ namespace Pinyon.Replication;
 /// </summary>
 internal sealed class ReadReporter
 {
-    // A read only marks its entry in the store's read log. Each maintenance tick then sends the logged keys in batches:
+    // A read only marks its entry in the store's read log. The maintenance then sends the logged keys in batches:
     //
     //   owner                                                   replica
     //   x and y were read ── version, frequency, idle time ───► promotes x and extends its idle time
@@ -20,6 +20,12 @@ internal sealed class ReadReporter
     //   queues y          ── Replicate y ─────────────────────► stores y as a frequently used entry
     //
     // Reports carry the entry's state, not a number of reads, so they can be lost, repeated or reordered.
+    //
+    // A message costs both members far more than an item does, so a few reads wait for others. Only a read that
+    // postpones an expiration never waits, because a failover would make its entry expire early.
+
+    private const int MinBatchSize = 64;
+    private const long MaxDelayMilliseconds = 900; // With the wait for a tick, this is a second.
 
     private readonly EntryStore _store;
     private readonly EntryReader _reader;
@@ -28,6 +34,8 @@ internal sealed class ReadReporter
     private readonly NodeContext _node;
     private readonly ReadReportPeriod _period;
     private readonly ReadReportSender _reportSender;
+    private readonly List<(LoggedRead Read, long TakenAt)> _waiting = [];
+    private long _sendAt;
 
     /// <summary>Creates the reporter of a group.</summary>
     /// <param name="store">The group's store.</param>
@@ -62,13 +70,24 @@ internal sealed class ReadReporter
     {
         bool hasRecipients = HasReplicas || _views.Current.States.Recipients.Length > 0;
         _store.SetReadLogging(hasRecipients);
+        if (!hasRecipients) _waiting.Clear();
         if (!hasRecipients || _reportSender.IsBackedUp) return;
 
         if (_period.TryStartNext(_node.Time.Now)) _store.StartReadLogPeriod();
-        List<LoggedRead> reads = _store.TakeLoggedReads(_node.EntryTime.Now);
+        long now = _node.EntryTime.Now;
+        List<LoggedRead> reads = _store.TakeLoggedReads(now);
         _period.CountReports(reads.Count);
+        if (_waiting.Count == 0) _sendAt = _node.Time.Now + MaxDelayMilliseconds;
+        if (MayWait(reads))
+        {
+            foreach (LoggedRead read in reads) _waiting.Add((read, now));
+            return;
+        }
+
         ClusterView view = _views.Current;
-        foreach (LoggedRead read in reads) AddReport(view, read);
+        foreach ((LoggedRead read, long takenAt) in _waiting) AddReport(view, read, delay: now - takenAt);
+        foreach (LoggedRead read in reads) AddReport(view, read, delay: 0);
+        _waiting.Clear();
         _reportSender.Flush(view.RingChecksum);
     }
 
@@ -97,10 +116,15 @@ internal sealed class ReadReporter
     private static bool IsWorthResending(ReadReport state) =>
         state.Frequency is AccessFrequency.Repeatedly || state.IdleRemaining > 0;
 
-    private void AddReport(ClusterView view, in LoggedRead read)
+    private bool MayWait(List<LoggedRead> reads) =>
+        _waiting.Count + reads.Count < MinBatchSize
+        && _node.Time.Now < _sendAt
+        && !reads.Exists(static read => read.IsIdleRestart);
+
+    private void AddReport(ClusterView view, in LoggedRead read, long delay)
     {
         CacheKey key = _reader.CreateKey(read.Key.Span);
-        var report = new ReadReport(read.Version, read.Usage.Frequency, read.Usage.IdleRemaining);
+        var report = new ReadReport(read.Version, read.Usage.Frequency, Math.Max(read.Usage.IdleRemaining - delay, 0));
         var item = new PeerItem(key) { Detail = report };
         foreach (PeerSlots peer in view.States.Recipients)
         {
