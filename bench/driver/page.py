@@ -123,13 +123,13 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
                      "costs if its cache costs nothing."]], text_columns=2)
     page.prose(f"""
         Every cache has its default settings, except that all entries live for an hour. Pinyon therefore limits its
-        memory and stores each entry on two instances, while the alternatives limit neither L1 nor Redis, and have no
+        memory and has a replica of each session, while the alternatives limit neither L1 nor Redis, and have no
         replica. Because the processes share cores, all run with workstation GC, and without profile-guided compilation
         or thread-pool spinning. Pinyon's core libraries are precompiled, as in its packages. A relay adds a round trip
         of {shop_deployment.ROUND_TRIP_MS} ms between the instances, Redis and PostgreSQL.
 
-        The shops run at the same time, each with its own database, and take turns to receive the same requests. Counts
-        are per round, and the two results compare the first column with HybridCache and with FusionCache. Lost carts
+        The shops run at the same time, each with its own database, and take turns to receive the same requests. The
+        cold start and the kill have three rounds, and the other compared phases five. Counts are per round, and the two results compare the first column with HybridCache and with FusionCache. Lost carts
         and failed requests have a row for the kill, and for any other phase in which a cache had some.
 
         A response is stale if it shows an older price than one that was acknowledged in the same phase before the
@@ -161,11 +161,11 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
     render_shop_phase(page, data, "busy-objects", "So is the busy traffic.")
     render_shop_phase(page, data, "deployment", """
         **Rolling deployment.** Each round replaces the oldest instance under steady traffic. The instance stops when
-        its replacement is ready.""")
+        its replacement is ready. This round, and that of a kill, is longer if the replacement needs more time.""")
     render_shop_phase(page, data, "kill", f"""
         **A cache process is killed.** Each round kills Redis, or the oldest instance with an embedded cache, and starts
         a new process {shop_deployment.RESTART_SECONDS} seconds later. This is not equal work. Pinyon loses an instance,
-        which the client skips like a load balancer, but has a replica of its entries. The others keep their instances
+        which the client skips like a load balancer, and a third of its pages. The others keep their instances
         and their L1, but lose all of Redis, which a replica would prevent at the cost of more processes.""")
     page.prose(f"""
         **Another program changes the prices.** For {shop.PSQL_SECONDS} seconds, all shops at once receive
@@ -246,8 +246,8 @@ def render_application(page, data):
         remove two tags. FusionCache returns the same object to all callers, which must not modify it. The other caches
         return a copy. Microsoft's cache does not invalidate the L1 of other instances.
 
-        CPU time covers all instances and Redis, and PostgreSQL for a save. For a removal or a save, it includes the work
-        that goes on in the background after the call has returned. Each row runs until the JIT compiler has
+        CPU time covers all instances and Redis, and PostgreSQL for a save. For a removal or a save, it includes the
+        work that goes on in the background after the call has returned. Each row runs until the JIT compiler has
         finished before it is measured. Round trips are those for which the caller waits, derived from the time of a
         call over links with a round trip of {application.ROUND_TRIP_MS} ms.""")
     cases = {application.ROWS[name].label: subjects for name, subjects in data.items()}

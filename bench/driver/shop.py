@@ -8,7 +8,6 @@ import asyncio
 import itertools
 import time
 from collections.abc import Awaitable, Callable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any
 
@@ -37,7 +36,7 @@ LEAD_IN_SECONDS = 0.5
 
 # The compiler optimizes a method after 30 calls, which the usual share of price changes would take minutes to reach.
 WARMUP_PERCENT = {PRODUCT: 70, CATEGORY: 5, CART: 15, CHANGE: 10}
-WARMUP_PASS_REQUESTS = 1000
+WARMUP_PASS_REQUESTS = 500
 MAX_WARMUP_SECONDS = {STRINGS: 120, OBJECTS: 40}
 
 # Timers that run once in a few seconds keep reaching the compiler's threshold for minutes. At this rate for all
@@ -48,8 +47,7 @@ MAX_COMPILED_METHODS_PER_SECOND = 5
 def measure(plan: Plan) -> dict[str, Rounds]:
     """Returns {phase: {cache: [sample per round]}}."""
     with ExitStack() as scope:
-        with ThreadPoolExecutor() as pool:
-            shops = list(pool.map(lambda cache: Deployment(scope, cache), CACHES))
+        shops = [Deployment(scope, cache) for cache in CACHES]
         return asyncio.run(Phases(plan, shops).measure())
 
 
@@ -67,7 +65,8 @@ class Phases:
         floor.start()
         shops[CACHES.index(LISTENER)].wait_for_listener()  # Fails the section if the listener is misconfigured.
 
-        for self.pages, suffix in ((STRINGS, ""), (OBJECTS, "-objects")):
+        for pages, suffix in ((STRINGS, ""), (OBJECTS, "-objects")):
+            self.pages = pages
             results[f"warmup{suffix}"] = await self.warm_up()
             for phase, turn in ((f"steady{suffix}", self.send_steadily), (f"busy{suffix}", self.send_busily)):
                 results[phase] = await take_turns(phase, shops, plan.rounds, turn)
@@ -98,7 +97,8 @@ class Phases:
             while True:
                 before, start = await asyncio.to_thread(shop.count_compiled_methods), time.monotonic()
                 await shop.traffic.send_at_once(itertools.islice(requests, WARMUP_PASS_REQUESTS))
-                await asyncio.sleep(1)  # The runtime optimizes only after a time without new methods.
+                # Steady traffic takes other paths than busy traffic, and leaves the compiler time to work.
+                await shop.traffic.send_on_schedule(requests, seconds=1)
                 compiled = await asyncio.to_thread(shop.count_compiled_methods) - before
                 compiled_rates[shop] = compiled / (time.monotonic() - start)
                 if compiled_rates[shop] <= MAX_COMPILED_METHODS_PER_SECOND or time.monotonic() > deadline:
