@@ -129,8 +129,9 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
         of {shop_deployment.ROUND_TRIP_MS} ms between the instances, Redis and PostgreSQL.
 
         The shops run at the same time, each with its own database, and take turns to receive the same requests. The
-        cold start and the kill have three rounds, and the other compared phases five. Counts are per round, and the two results compare the first column with HybridCache and with FusionCache. Lost carts
-        and failed requests have a row for the kill, and for any other phase in which a cache had some.
+        cold start and the kill have three rounds, and the other compared phases five. Counts are per round, and the two
+        results compare the first column with HybridCache and with FusionCache. Lost carts and failed requests have a
+        row for the kill, and for any other phase in which a cache had some.
 
         A response is stale if it shows an older price than one that was acknowledged in the same phase before the
         request began. A stale response can save a query. The queries are those for products, without the price change
@@ -474,8 +475,9 @@ def render_startup(page, data):
         as in its packages. Pinyon connects before the application is ready, and Microsoft's HybridCache at the first
         read.""")
     measures = [("CPU time", "cpu"), ("time to ready", "ready"), ("time to the first value", "first_read")]
+    setups = {"Client": minimal_app.CLIENT, "Embedded": minimal_app.EMBEDDED}
     page.comparisons("Measure", [compare(f"{setup}: {title}", data["runs"], field, pinyon=cache)
-                                 for setup, cache in (("Client", minimal_app.CLIENT), ("Embedded", minimal_app.EMBEDDED))
+                                 for setup, cache in setups.items()
                                  for title, field in measures])
     page.prose(f"""
         In one further run, the application reads {KEY_COUNT:,} warm keys (Zipf, exponent 1) {startup.READS_PER_SECOND}

@@ -37,10 +37,10 @@ LEAD_IN_SECONDS = 0.5
 # The compiler optimizes a method after 30 calls, which the usual share of price changes would take minutes to reach.
 WARMUP_PERCENT = {PRODUCT: 70, CATEGORY: 5, CART: 15, CHANGE: 10}
 WARMUP_PASS_REQUESTS = 500
-MAX_WARMUP_SECONDS = {STRINGS: 120, OBJECTS: 40}
+MAX_WARMUP_SECONDS = {STRINGS: 160, OBJECTS: 40}
 
 # Timers that run once in a few seconds keep reaching the compiler's threshold for minutes. At this rate for all
-# instances of a shop, the compiler needs about 2% of their CPU time under steady traffic.
+# instances of a shop, the compiler needs up to 5% of their CPU time under steady traffic.
 MAX_COMPILED_METHODS_PER_SECOND = 5
 
 
