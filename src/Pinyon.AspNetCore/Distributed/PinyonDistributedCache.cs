@@ -67,8 +67,19 @@ internal sealed class PinyonDistributedCache(
 
         // The new entry can have a smaller margin than the one that was read.
         _reads?.TryTake(key, now: 0);
-        if (_reads is not null) expiration = RecentReads.AddMargin(expiration);
-        return GroupBuffers.WriteAsync(group, cacheKey, value, expiration, startVersion: null, token);
+        return _reads is not null && expiration.TimeToIdle is not null
+            ? WriteWithMarginAsync(_reads)
+            : GroupBuffers.WriteAsync(group, cacheKey, value, expiration, startVersion: null, token);
+
+        // A request that commits its session itself is still followed by the middleware's refresh.
+        async ValueTask WriteWithMarginAsync(RecentReads reads)
+        {
+            CallerContext.LeaveInAsyncMethod();
+            CacheValue extended = RecentReads.AddMargin(expiration);
+            long startedAt = _l2.EntryTime.Now;
+            await GroupBuffers.WriteAsync(group, cacheKey, value, extended, startVersion: null, token);
+            reads.Record(key, extended.Flags, startedAt);
+        }
     }
 
     public async Task RefreshAsync(string key, CancellationToken token = default)

@@ -35,7 +35,7 @@ internal sealed class RecentReads
         return value with { TimeToIdle = timeToIdle, Flags = FlagsBase + (uint)margin };
     }
 
-    /// <summary>Records a read that has reached the key's owner.</summary>
+    /// <summary>Records a read, or a write, that has reached the key's owner.</summary>
     /// <param name="key">The key.</param>
     /// <param name="flags">The flags of the entry that was read.</param>
     /// <param name="startedAt">The time before the read was sent, in milliseconds.</param>

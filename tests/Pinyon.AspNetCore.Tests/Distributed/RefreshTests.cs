@@ -11,14 +11,21 @@ public sealed class RefreshTests
     private static CancellationToken None => CancellationToken.None;
 
     [Theory]
-    [InlineData(0, 0)]
-    [InlineData(900, 0)]
-    [InlineData(1100, 1)]
-    public void Only_a_refresh_long_after_its_read_sends_a_request(int milliseconds, int requests) => Run(
+    [InlineData(true, 0, 0)]
+    [InlineData(true, 900, 0)]
+    [InlineData(true, 1100, 1)]
+    [InlineData(false, 900, 0)]
+    [InlineData(false, 1100, 1)]
+    public void Only_a_refresh_long_after_a_read_or_write_is_sent(bool reads, int milliseconds, int requests) => Run(
         async (cluster, node, cache) =>
         {
             await cache.SetAsync(Key, [1], new() { SlidingExpiration = TimeSpan.FromMinutes(20) }, None);
-            await cache.GetAsync(Key, None);
+            if (reads)
+            {
+                await cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+                await cache.GetAsync(Key, None);
+            }
+
             await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(milliseconds));
             long before = node.Get<PinyonNode>().Statistics.PeerCalls;
 
