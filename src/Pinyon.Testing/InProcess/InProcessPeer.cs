@@ -23,6 +23,7 @@ internal sealed class InProcessPeer(
     /// </summary>
     private static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromSeconds(1.5);
 
+    private long _closedAt = long.MinValue;
     private long _lastReplyTimestamp = time.GetTimestamp();
     private bool _isOpen;
     private (IPeerHandler? Receiver, GroupAnnouncement? Announcement, ulong ReceivedSequence) _announced;
@@ -112,7 +113,10 @@ internal sealed class InProcessPeer(
         void CheckKeepAlive()
         {
             TimeSpan silence = time.GetElapsedTime(Math.Max(sentTimestamp, _lastReplyTimestamp));
-            if (silence >= KeepAliveTimeout && !transport.IsReachable(sender, member)) unreachable.Cancel();
+            if (silence >= KeepAliveTimeout && !transport.IsReachable(sender, member)) _closedAt = time.GetTimestamp();
+
+            // As on a real connection, that fails all earlier calls, even if the link has been restored since.
+            if (sentTimestamp < _closedAt) unreachable.Cancel();
         }
     }
 
