@@ -28,6 +28,29 @@ internal static class ListWorkload
         ["filtered slug"] = (db, id) => BySlug(db, id).SingleOrDefault(b => b.Rank > 500)?.Id,
         ["filtered index"] = (db, id) =>
             Show(db.Brands.Where(b => b.Code == "c" + id).OrderBy(b => b.Id).Select(b => b.Id)),
+        ["any match"] = (db, id) => BySlugWithoutIndex(db, id).FirstOrDefault(b => b.Rank < 700)?.Id,
+        ["any match without its key"] = (db, id) => BySlugWithoutIndex(db, id).Select(b => b.Rank).FirstOrDefault(),
+        ["any match with children"] = (db, id) =>
+            Show([BySlugWithoutIndex(db, id).Include(b => b.Offers).FirstOrDefault()]),
+        ["any match with its parent"] = (db, id) => db.Offers.Where(o => o.Id + 1 == id)
+            .Select(o => new { o.Id, o.Cents, o.BrandId, o.Brand.Rank }).FirstOrDefault(),
+        ["any match by its parent"] = (db, id) =>
+            db.Offers.FirstOrDefault(o => o.Id + 1 == 2 * id && o.Brand.Rank < 500),
+        ["any match by its children"] = (db, id) =>
+            BySlugWithoutIndex(db, id).FirstOrDefault(b => b.Offers.Any(o => o.Cents > 500))?.Id,
+        ["any match of each parent"] = (db, id) => Show(db.Brands.OrderBy(b => b.Id).Select(b => new
+        {
+            b.Id,
+            Offer = db.Offers.FirstOrDefault(o => o.Id + 1 == b.Id + id && o.Cents > 300),
+        })),
+        ["any match beyond each parent"] = (db, id) => db.Database.IsNpgsql()
+            ? Show(db.Brands.OrderBy(b => b.Id).Select(b => new
+            {
+                b.Id,
+                Offer = db.Offers.FirstOrDefault(o => o.Id - b.Id == id && o.Cents > b.Rank),
+            }))
+            : null,
+        ["first match"] = (db, id) => Sort(db.Offers.Where(o => o.Cents > 200 * id)).FirstOrDefault(),
         ["children"] = (db, id) => Show(BySlug(db, id).Include(b => b.Followers)
             .Include(b => b.Offers).ThenInclude(o => o.Label)),
         ["split children"] = (db, id) =>
@@ -156,9 +179,20 @@ internal static class ListWorkload
                 cached.ShouldBe($"{query(direct, id)}", $"{name} {id} after {step}");
             }
         }
+
+        // Several rows match this query, and the database may return any of them.
+        for (int id = 1; id <= 3; id++)
+        {
+            await using ShopContext direct = shop.Open();
+            string cached = await shop.ReadAsync($"any:{id}", db => $"{Expensive(db, id).FirstOrDefault()}");
+            string[] matches = [.. Expensive(direct, id).AsEnumerable().Select(offer => $"{offer}").DefaultIfEmpty("")];
+            matches.ShouldContain(cached, $"any expensive offer {id} after {step}");
+        }
     }
 
     private static IQueryable<Offer> Sort(IQueryable<Offer> offers) => offers.OrderBy(o => o.Cents).ThenBy(o => o.Id);
+
+    private static IQueryable<Offer> Expensive(ShopContext db, int id) => db.Offers.Where(o => o.Cents > 300 * id);
 
     private static IQueryable<Offer> Shelf(ShopContext db, int id) => Sort(db.Offers.Where(o => o.Shelf == id));
 
@@ -175,6 +209,10 @@ internal static class ListWorkload
         string slug = $"s{id}";
         return db.Brands.Where(b => b.Slug == slug);
     }
+
+    // At most one row matches, but no index says so.
+    private static IQueryable<Brand> BySlugWithoutIndex(ShopContext db, int id) =>
+        db.Brands.Where(b => b.Slug + "!" == $"s{id}!");
 
     private static IQueryable<Brand> Ranked(ShopContext db) => db.Brands.OrderBy(b => b.Rank).ThenBy(b => b.Id);
 

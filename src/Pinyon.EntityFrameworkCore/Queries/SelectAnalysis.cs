@@ -67,6 +67,11 @@ internal sealed class SelectAnalysis
 
     private bool IsCut => _select.Limit is not null || _select.Offset is not null;
 
+    /// <summary>Whether the query asks for any one of its rows, and does so once instead of for each parent.</summary>
+    private bool TakesAnyRow =>
+        _select is { Limit: SqlConstantExpression { Value: 1 }, Orderings.Count: 0 }
+        && !ColumnFinder.IsCorrelated(_select);
+
     /// <summary>Returns the table or the subquery of a source.</summary>
     public static TableExpressionBase Unwrap(TableExpressionBase source) =>
         source is JoinExpressionBase join ? join.Table : source;
@@ -83,7 +88,7 @@ internal sealed class SelectAnalysis
         ColumnName[] key = [.. RowKey.GetColumns(table).Select(column => (alias, column.Name))];
         bool isReturned = CanReturnKey(source) && RowKey.IdentifiesRow(table) && key.All(_returned.ContainsKey);
         ValueSource? returnedKey = isReturned ? ValueSource.FromResult([.. key.Select(name => _returned[name])]) : null;
-        return new TableAccess(table, FindFixedColumns(source), returnedKey);
+        return new TableAccess(table, FindFixedColumns(source), returnedKey, TakesAnyRow);
     }
 
     /// <summary>Returns the scope of a source that is a subquery.</summary>

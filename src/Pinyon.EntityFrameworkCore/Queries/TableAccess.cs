@@ -20,13 +20,15 @@ internal sealed class TableAccess
     /// <param name="returnedKey">
     /// The table's primary key in the result. Null unless the result stays the same when any other row is deleted.
     /// </param>
-    public TableAccess(ITable table, Dictionary<string, ValueSource> fixedColumns, ValueSource? returnedKey)
+    /// <param name="takesAnyRow">Whether one matching row is a correct result, however many others match.</param>
+    public TableAccess(
+        ITable table, Dictionary<string, ValueSource> fixedColumns, ValueSource? returnedKey, bool takesAnyRow = false)
     {
         Table = table;
         _fixedColumns = fixedColumns;
         _keyColumns = RowKey.GetColumns(table);
         _returnedKey = returnedKey;
-        _isUniqueLookup = table.Indexes.Where(index => index is { IsUnique: true, Filter: null })
+        _isUniqueLookup = takesAnyRow || table.Indexes.Where(index => index is { IsUnique: true, Filter: null })
             .Select(index => index.Columns)
             .Concat(table.UniqueConstraints.Select(key => key.Columns))
             .Any(columns => columns.All(column => fixedColumns.GetValueOrDefault(column.Name)?.IsSingle is true));
@@ -72,7 +74,8 @@ internal sealed class TableAccess
         string[]? keys = RowKey.IdentifiesRow(Table) ? FindKeys(execution) : null;
         if (keys is not null) return [names.WholeTable(table), .. GetRowTags(keys)];
 
-        // 2. No other row can get the values of a unique index while the row that was found is unchanged.
+        // 2. No other row can get the values of a unique index while the row that was found is unchanged. That
+        // row also remains a correct answer to an unordered LIMIT 1, although the database may now choose another.
         IReadOnlyCollection<string>? rows = execution.Find(_returnedKey);
         if (_isUniqueLookup && rows is { Count: > 0 }) return [names.WholeTable(table), .. GetRowTags(rows)];
 
