@@ -9,11 +9,19 @@ namespace Pinyon.EntityFrameworkCore.Entities;
 /// <summary>Finds the entities among the objects to which a value refers. This class is thread-safe.</summary>
 /// <remarks>
 /// The search reads fields, because a property could load a navigation. It decides once for each type which of its
-/// fields can lead to an entity, so a value without such fields costs one lookup.
+/// fields can lead to an entity, so a value without such fields costs one lookup. An object that has exactly its
+/// field's declared type is scanned at once. Only the other objects, the entities and recursive types can close a
+/// cycle, and need a lookup of their type and a place in the set of visited objects.
 /// </remarks>
 /// <param name="entityTypes">The classes of entities. Their subclasses, such as proxies, count too.</param>
 internal sealed class EntityFinder(FrozenSet<Type> entityTypes)
 {
+    /// <summary>Ends the layouts of a generic type that has a field of an ever larger instance of itself.</summary>
+    private const int MaxExpectedDepth = 8;
+
+    /// <summary>The length up to which an array is scanned again for each object that shares it.</summary>
+    private const int MaxRescannedItems = 16;
+
     /// <summary>The namespaces of services, which can refer to the whole application.</summary>
     private static readonly string[] ServiceNamespaces =
         ["Microsoft.EntityFrameworkCore", "Microsoft.Extensions.", "Microsoft.AspNetCore.Http", "Castle."];
@@ -21,8 +29,8 @@ internal sealed class EntityFinder(FrozenSet<Type> entityTypes)
     private readonly ConcurrentDictionary<Type, Layout> _layouts = new();
 
     /// <summary>Returns each entity in a value once, with the nearest of its classes that is an entity type.</summary>
-    public IEnumerable<(object Entity, Type Type)> Find(object? value) =>
-        value is null || GetLayout(value.GetType()).IsLeaf ? [] : Search(value);
+    public IReadOnlyList<(object Entity, Type Type)> Find(object? value) =>
+        (value is null ? null : Search(value, GetLayout(value.GetType()))) ?? (IReadOnlyList<(object, Type)>)[];
 
     // Returns whether a type is a primitive, a service, or a type of .NET that is not a container.
     private static bool IsOpaque(Type type)
@@ -40,35 +48,81 @@ internal sealed class EntityFinder(FrozenSet<Type> entityTypes)
         return ServiceNamespaces.Any(prefix => name.StartsWith(prefix, StringComparison.Ordinal));
     }
 
-    private List<(object Entity, Type Type)> Search(object root)
+    private static void Scan(object value, Layout layout, ref SearchState search)
     {
-        List<(object, Type)> found = [];
-        HashSet<object> visited = new(ReferenceEqualityComparer.Instance);
-        Stack<object?> pending = new([root]);
-        while (pending.TryPop(out object? value))
+        foreach ((FieldInfo field, Layout? expected) in layout.Fields)
         {
-            if (value is null || GetLayout(value.GetType()) is not { IsLeaf: false } layout) continue;
-            if (!visited.Add(value)) continue;
-
-            if (layout.EntityType is { } type) found.Add((value, type));
-            foreach (FieldInfo field in layout.Fields) pending.Push(field.GetValue(value));
-            if (!layout.HasItems) continue;
-            foreach (object? item in (Array)value) pending.Push(item);
+            Follow(field.GetValue(value), expected, ref search);
         }
 
-        return found;
+        if (!layout.HasItems) return;
+
+        if (value is object?[] references)
+        {
+            foreach (object? item in references) Follow(item, layout.ExpectedItem, ref search);
+            return;
+        }
+
+        foreach (object? item in (Array)value) Follow(item, layout.ExpectedItem, ref search);
     }
 
-    private Layout GetLayout(Type type) => _layouts.GetOrAdd(type, static (key, self) => self.CreateLayout(key), this);
+    private static void Follow(object? value, Layout? expected, ref SearchState search)
+    {
+        if (value is null or string) return;
 
-    private Layout CreateLayout(Type type)
+        bool isExpected = value.GetType() == expected?.Type;
+        if (isExpected && value is not Array { Length: > MaxRescannedItems }) Scan(value, expected!, ref search);
+        else search.Defer(value);
+    }
+
+    private List<(object Entity, Type Type)>? Search(object root, Layout layout)
+    {
+        var search = new SearchState();
+        if (layout.EntityType is null) Scan(root, layout, ref search);
+        else search.Defer(root);
+        while (search.Pending?.TryPop(out object? value) is true)
+        {
+            layout = GetLayout(value.GetType());
+            if (layout.IsLeaf || !(search.Visited ??= new(ReferenceEqualityComparer.Instance)).Add(value)) continue;
+
+            if (layout.EntityType is { } type) (search.Found ??= []).Add((value, type));
+            Scan(value, layout, ref search);
+        }
+
+        return search.Found;
+    }
+
+    private Layout GetLayout(Type type) =>
+        _layouts.TryGetValue(type, out Layout? layout) ? layout : CreateLayout(type, enclosing: []);
+
+    private Layout CreateLayout(Type type, List<Type> enclosing)
     {
         Type? entityType = type.GetHierarchy().FirstOrDefault(entityTypes.Contains);
-        if (type.IsArray) return new Layout(null, [], HasItems: MayLeadToEntity(type, []));
-        if (entityType is null && IsOpaque(type)) return new Layout(null, [], HasItems: false);
+        var layout = new Layout(type, entityType);
+        enclosing.Add(type);
+        if (type.IsArray)
+        {
+            layout.HasItems = MayLeadToEntity(type, []);
+            if (layout.HasItems) layout.ExpectedItem = FindExpected(type.GetElementType()!, enclosing);
+        }
+        else if (entityType is not null || !IsOpaque(type))
+        {
+            layout.Fields = [.. type.GetAllFields()
+                .Where(field => MayLeadToEntity(field.FieldType, []))
+                .Select(field => (field, FindExpected(field.FieldType, enclosing)))];
+        }
 
-        FieldInfo[] fields = [.. type.GetAllFields().Where(field => MayLeadToEntity(field.FieldType, []))];
-        return new Layout(entityType, fields, HasItems: false);
+        enclosing.RemoveAt(enclosing.Count - 1);
+        return _layouts.GetOrAdd(type, layout);
+    }
+
+    // A layout refers only to finished ones, so the references have no cycle.
+    private Layout? FindExpected(Type declared, List<Type> enclosing)
+    {
+        if (declared.IsAbstract || enclosing.Contains(declared) || enclosing.Count > MaxExpectedDepth) return null;
+
+        Layout layout = _layouts.GetValueOrDefault(declared) ?? CreateLayout(declared, enclosing);
+        return layout.EntityType is null ? layout : null;
     }
 
     // Returns whether a variable of a type can hold an entity, or an object that refers to one.
@@ -86,8 +140,28 @@ internal sealed class EntityFinder(FrozenSet<Type> entityTypes)
         return !type.IsSealed || type.GetAllFields().Any(field => MayLeadToEntity(field.FieldType, visited));
     }
 
-    private sealed record Layout(Type? EntityType, FieldInfo[] Fields, bool HasItems)
+    private struct SearchState
     {
+        public Stack<object>? Pending;
+        public HashSet<object>? Visited;
+        public List<(object, Type)>? Found;
+
+        public void Defer(object value) => (Pending ??= []).Push(value);
+    }
+
+    private sealed class Layout(Type type, Type? entityType)
+    {
+        public Type Type => type;
+
+        public Type? EntityType => entityType;
+
+        /// <summary>The fields that can lead to an entity, each with the layout of its declared type or null.</summary>
+        public (FieldInfo Field, Layout? Expected)[] Fields { get; set; } = [];
+
+        public bool HasItems { get; set; }
+
+        public Layout? ExpectedItem { get; set; }
+
         public bool IsLeaf => EntityType is null && Fields.Length == 0 && !HasItems;
     }
 }
