@@ -17,7 +17,7 @@ namespace Pinyon.EntityFrameworkCore.Entities;
 /// <summary>
 /// Makes a value depend on the tables of the entities in it that its factory has not read. Such an entity may already
 /// be old, so the value lives as briefly as one that reads the clock. Also tells the check for an equal copy
-/// which members the known models map.
+/// which members the known models map, and tells queries which tables those models map with different keys.
 /// </summary>
 /// <remarks>An entity does not know its database, so it depends on every known one of its model.</remarks>
 /// <param name="contexts">The registered context types.</param>
@@ -43,6 +43,13 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
         }
     }
 
+    /// <summary>Returns whether another model writes a table by another key, and so removes other row tags.</summary>
+    public bool HasOtherKey(ITable table, string database)
+    {
+        ILookup<ITable, IModel> otherKeys = GetCatalog().OtherKeys;
+        return otherKeys.Contains(table) && IsUsed(otherKeys[table], database);
+    }
+
     public MappedMembers GetMappedMembers() => GetCatalog().Members;
 
     public Dependency Inspect<T>(T value, EntryDependencies reads)
@@ -50,17 +57,23 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
         if (value is null) return Dependency.None;
 
         Catalog catalog = GetCatalog();
+        IReadOnlyList<(object Entity, Type Type)> entities = catalog.Finder.Find(value);
+        return entities.Count == 0 ? Dependency.None : Inspect(entities, catalog, reads);
+    }
+
+    private Dependency Inspect(
+        IReadOnlyList<(object Entity, Type Type)> entities, Catalog catalog, EntryDependencies reads)
+    {
         HashSet<object>? nested = null;
-        Dictionary<IEntityType, EntityCoverage[]> coverages = [];
-        HashSet<IEntityType> unread = [];
-        foreach ((object entity, Type type) in catalog.Finder.Find(value))
+        Dictionary<Type, EntityCoverage[]> coverages = [];
+        HashSet<Type> unread = [];
+        foreach ((object entity, Type type) in entities)
         {
-            IEnumerable<IEntityType> mappings = catalog.EntityTypes[type];
-            if (mappings.SelectMany(GetCoverages).Any(coverage => coverage.Covers(entity))) continue;
+            if (unread.Contains(type) || IsCovered(entity, GetCoverages(type))) continue;
 
             nested ??= catalog.Finder.Find(reads.NestedValues).Select(each => each.Entity)
                 .ToHashSet<object>(ReferenceEqualityComparer.Instance);
-            if (!nested.Contains(entity)) unread.UnionWith(mappings);
+            if (!nested.Contains(entity)) unread.Add(type);
         }
 
         if (unread.Count == 0) return Dependency.None;
@@ -71,10 +84,21 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
             Reads = new TableReads(reads.Now, Stamps: []),
         };
 
-        EntityCoverage[] GetCoverages(IEntityType type) => coverages.TryGetValue(type, out EntityCoverage[]? known)
+        EntityCoverage[] GetCoverages(Type type) => coverages.TryGetValue(type, out EntityCoverage[]? known)
             ? known
-            : coverages[type] =
-                [.. _databases[type.Model].Select(name => new EntityCoverage(type, new DatabaseTags(name), reads))];
+            : coverages[type] = [.. catalog.EntityTypes[type].SelectMany(
+                mapped => _databases[mapped.Model],
+                (mapped, database) => new EntityCoverage(mapped, new DatabaseTags(database), reads))];
+
+        static bool IsCovered(object entity, EntityCoverage[] candidates)
+        {
+            foreach (EntityCoverage coverage in candidates)
+            {
+                if (coverage.Covers(entity)) return true;
+            }
+
+            return false;
+        }
     }
 
     private Catalog GetCatalog()
@@ -90,8 +114,32 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
                 .ToLookup(type => type.ClrType);
             var finder = new EntityFinder(types.Select(each => each.Key).ToFrozenSet());
             MappedMembers members = MappedMemberCollector.Collect(_databases.Keys.Concat(_nonRelationalModels));
-            return _catalog = new Catalog(types, finder, members);
+            return _catalog = new Catalog(types, finder, members, FindOtherKeys());
         }
+    }
+
+    private bool IsUsed(IEnumerable<IModel> models, string database) =>
+        models.Any(model => _databases[model].Contains(database, StringComparer.OrdinalIgnoreCase));
+
+    private ILookup<ITable, IModel> FindOtherKeys()
+    {
+        // Each name is usually mapped with one key, even by the many models of tenants.
+        var candidates = _databases.Keys.SelectMany(model => model.GetRelationalModel().Tables)
+            .Where(table => table.PrimaryKey is not null)
+            .GroupBy(table => table.Name, StringComparer.OrdinalIgnoreCase)
+            .Where(named => named.DistinctBy(DescribeKey).Count() > 1);
+        var pairs =
+            from named in candidates
+            from table in named
+            from other in named
+            where (table.Schema ?? other.Schema) == (other.Schema ?? table.Schema)
+            where table.Model != other.Model && DescribeKey(table) != DescribeKey(other)
+            select (Table: table, other.Model.Model);
+        return pairs.ToLookup(pair => pair.Table, pair => pair.Model);
+
+        static string DescribeKey(ITable table) => string.Join(',', table.PrimaryKey!.Columns
+            .Select(column => column.Name.ToLowerInvariant())
+            .Order(StringComparer.Ordinal));
     }
 
     // An entity can be stored before this instance has sent any command, for example after a hit of another entry.
@@ -128,5 +176,9 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
         }
     }
 
-    private sealed record Catalog(ILookup<Type, IEntityType> EntityTypes, EntityFinder Finder, MappedMembers Members);
+    private sealed record Catalog(
+        ILookup<Type, IEntityType> EntityTypes,
+        EntityFinder Finder,
+        MappedMembers Members,
+        ILookup<ITable, IModel> OtherKeys);
 }

@@ -49,7 +49,9 @@ internal sealed record CommandFootprint(IReadOnlyList<TableAccess>? Reads)
     /// <param name="factory">The factory. If it gets too many tags, the accesses with the most use their table.</param>
     /// <param name="names">The tags of the database.</param>
     /// <param name="execution">The values in the command and in its result.</param>
-    public void AddTags(EntryDependencies factory, DatabaseTags names, ExecutionValues execution)
+    /// <param name="hasOtherKey">Returns whether a writer can identify the rows of a table by another key.</param>
+    public void AddTags(
+        EntryDependencies factory, DatabaseTags names, ExecutionValues execution, Predicate<ITable> hasOtherKey)
     {
         factory.Add(new Dependency(Reads is null ? GetTableTags(names) : [names.WholeDatabase]));
         var accesses = (Reads ?? []).Select(read => (Read: read, Tags: read.FindTags(names, execution)));
@@ -61,7 +63,8 @@ internal sealed record CommandFootprint(IReadOnlyList<TableAccess>? Reads)
             string table = read.Table.Name;
             if (factory.HasTag(names.AnyRow(table))) continue;
 
-            if (factory.TagCount + exact?.Length <= DatabaseTags.MaxEntryTags) factory.Add(new Dependency(exact!));
+            bool fits = factory.TagCount + exact?.Length <= DatabaseTags.MaxEntryTags;
+            if (fits && !hasOtherKey(read.Table)) factory.Add(new Dependency(exact!));
             else factory.ReplaceTags(names.IsRowOrValueOf(table), names.AnyRow(table));
         }
     }

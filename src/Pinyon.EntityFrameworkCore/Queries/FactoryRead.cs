@@ -8,6 +8,7 @@ using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
+using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Queries;
@@ -152,7 +153,10 @@ internal sealed class FactoryRead
         }
 
         if (_footprint.Reads is null) _footprint.AddReturned(_factory, _sentSql);
-        _footprint.AddTags(_factory, new DatabaseTags(connection.Database), _values!);
+        string database = connection.Database;
+        EntityInspector models = _context.GetService<EntityInspector>();
+        var names = new DatabaseTags(database);
+        _footprint.AddTags(_factory, names, _values!, table => models.HasOtherKey(table, database));
         _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt, Reads = _reads });
     }
 
