@@ -53,6 +53,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             bool isRaw = source is CommandSource.ExecuteSqlRaw or CommandSource.FromSqlQuery;
             ITable[]? declared = isRaw ? ChangeDeclarations.Find(context) : null;
             _changes = FootprintRecorder.Find(CommandText).GetChanges(command, declared);
+            if (CanProbe(parameterObject)) AddWrittenRows((parameterObject.Logger as CommandObserver)?.Probe, _changes);
         }
 
         return command;
@@ -130,6 +131,16 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
 
     protected override RelationalDataReader CreateRelationalDataReader() => new ObservedReader();
 
+    private static void AddWrittenRows(CommitProbe? probe, ChangeSet changes)
+    {
+        if (probe?.PrepareLastCommand() is not { } values) return;
+
+        foreach (IGrouping<ITable, string> rows in changes.UnreadRows)
+        {
+            foreach (string key in rows) values.AddRow(rows.Key, key);
+        }
+    }
+
     private async Task<RelationalDataReader> ExecuteObservedReaderAsync(
         RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken)
     {
@@ -188,7 +199,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             ? rowCount is not > 0
             : rowCount == 0 && FootprintRecorder.Find(CommandText).NeedsAffectedRows;
         probe?.AddOwnRows(FootprintRecorder.Find(CommandText).Target!.Table.Name, rowCount ?? 0);
-        _changes?.Counted = probe?.GetRows();
+        if (_changes is not null) probe?.AddResultsTo(_changes);
         if (rowCount is null) _changes?.MarkUnconfirmed();
         else TableAccountant.OnAnswer(execution.Connection);
         DbContext context = execution.Connection.Context;

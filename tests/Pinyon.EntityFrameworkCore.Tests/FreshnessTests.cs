@@ -120,6 +120,9 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
             {
                 if (database is "buffered") options.UseNpgsql(npgsql => npgsql.EnableRetryOnFailure());
             }));
+
+        // After its first reading, an instance gets the values of a save outside a transaction with the save itself.
+        if (kind is DatabaseKind.PostgreSql) await shop.ReadCountersAsync();
         var random = new Random(seed);
         string[] changes = [.. ListWorkload.Changes.Keys, "other model"];
         int usualSteps = kind switch { DatabaseKind.Sqlite => 150, DatabaseKind.PostgreSql => 40, _ => 25 };

@@ -13,7 +13,8 @@ public sealed class PrecisionTests(Databases databases) : IClassFixture<Database
     private static readonly string[] PreciseQueries =
     [
         "list", "filtered list", "top of a list", "two lists", "list by GUID", "slug", "children", "filtered children",
-        "parents", "count by key part", "counted children",
+        "parents", "count by key part", "counted children", "any match", "any match with children",
+        "any match with its parent",
     ];
 
     [Theory]
@@ -82,7 +83,7 @@ public sealed class PrecisionTests(Databases databases) : IClassFixture<Database
     }
 
     [Fact]
-    public async Task A_save_of_many_tables_sends_one_more_command_after_its_commit()
+    public async Task A_transaction_of_many_tables_sends_one_more_command_after_its_commit()
     {
         await using Shop shop = await Shop.StartAsync(await databases.Postgres.NewDatabaseAsync());
         await using ShopContext db = shop.Open();
@@ -105,7 +106,10 @@ public sealed class PrecisionTests(Databases databases) : IClassFixture<Database
         };
         ActivitySource.AddActivityListener(listener);
 
+        db.Database.AutoSavepointsEnabled = false;
+        await db.Database.BeginTransactionAsync();
         await db.SaveChangesAsync();
+        await db.Database.CommitTransactionAsync();
 
         commands.Select(sql => sql![..6]).ShouldBe(["UPDATE", "SELECT"]);
     }

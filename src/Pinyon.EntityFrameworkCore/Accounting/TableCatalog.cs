@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+
 namespace Pinyon.EntityFrameworkCore.Accounting;
 
 /// <summary>Says which counters stand behind each name of a database, and what a write can change. Immutable.</summary>
@@ -11,6 +13,11 @@ internal sealed class TableCatalog
     private readonly ILookup<string, Relation> _byName;
     private readonly Dictionary<uint, uint> _parents = [];
 
+    // Every save asks these questions about each of its tables.
+    private readonly ConcurrentDictionary<string, uint[]> _storage = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<(string Name, bool Cascades), uint[]?> _derivedTables = new();
+    private readonly ConcurrentDictionary<string, List<CatalogColumn>?> _columns = new(StringComparer.Ordinal);
+
     public TableCatalog(IReadOnlyCollection<Relation> relations)
     {
         _relations = relations.ToDictionary(relation => relation.Id);
@@ -20,6 +27,7 @@ internal sealed class TableCatalog
             foreach (uint child in parent.Children) _parents[child] = parent.Id;
         }
 
+        HasDeferrableTrigger = relations.Any(relation => relation.HasDeferrableTrigger);
         Sets = [.. _byName.SelectMany(CreateSets)];
         if (relations.All(relation => relation.Kind is not RelationKind.Uncounted))
         {
@@ -29,6 +37,9 @@ internal sealed class TableCatalog
 
     /// <summary>The sets of tables that can be accounted for.</summary>
     public TableSet[] Sets { get; }
+
+    /// <summary>Whether any table has a trigger that can run after a transaction's last statement.</summary>
+    public bool HasDeferrableTrigger { get; }
 
     public static string Normalize(string name) => name.ToLowerInvariant();
 
@@ -47,21 +58,42 @@ internal sealed class TableCatalog
     }
 
     /// <summary>Returns the tables and partitions that store the rows of a name.</summary>
-    public uint[] GetStorage(string name) => SelectCounted(Reach(_byName[Normalize(name)], each => each.Children));
+    public uint[] GetStorage(string name) =>
+        _storage.GetOrAdd(name, static (key, self) => SelectCounted(self.FindWritten(key)), this);
 
     /// <summary>Returns the tables that the database itself can change in a write, or null for any table.</summary>
     /// <param name="name">The name of the written table.</param>
     /// <param name="cascades">Whether the write deletes rows or changes their keys.</param>
-    public uint[]? FindDerivedTables(string name, bool cascades)
+    public uint[]? FindDerivedTables(string name, bool cascades) => _derivedTables.GetOrAdd(
+        (name, cascades), static (key, self) => self.SearchDerivedTables(key.Name, key.Cascades), this);
+
+    /// <summary>
+    /// Returns the columns that all relations of a name have. Returns null if they differ, or if a read can wait for a
+    /// lock that a write has not taken, such as that of a partition or of a table that a policy reads.
+    /// </summary>
+    public List<CatalogColumn>? FindColumns(string name) =>
+        _columns.GetOrAdd(name, static (key, self) => self.SearchColumns(key), this);
+
+    private static uint[] SelectCounted(IEnumerable<Relation> relations) =>
+        [.. relations.Where(each => each.Kind is RelationKind.Counted).Select(each => each.Id)];
+
+    private List<Relation> FindWritten(string name) => Reach(_byName[Normalize(name)], each => each.Children);
+
+    private uint[]? SearchDerivedTables(string name, bool cascades)
     {
-        List<Relation> written = Reach(_byName[Normalize(name)], each => each.Children);
+        List<Relation> written = FindWritten(name);
         IEnumerable<Relation> referencing = Find(written.SelectMany(each => cascades ? each.Cascades : []));
         List<Relation> derived = Reach(referencing, each => each.Children.Concat(each.Cascades));
         return written.Concat(derived).Any(each => each.HasTrigger) ? null : SelectCounted(derived);
     }
 
-    private static uint[] SelectCounted(IEnumerable<Relation> relations) =>
-        [.. relations.Where(each => each.Kind is RelationKind.Counted).Select(each => each.Id)];
+    private List<CatalogColumn>? SearchColumns(string name)
+    {
+        IEnumerable<Relation> named = _byName[Normalize(name)];
+        List<CatalogColumn>? columns = named.FirstOrDefault()?.Columns;
+        bool arePlain = named.All(each => each is { Kind: RelationKind.Counted, Children: [], Reads: [] });
+        return arePlain && named.All(each => each.Columns.SequenceEqual(columns!)) ? columns : null;
+    }
 
     private IEnumerable<TableSet> CreateSets(IGrouping<string, Relation> named)
     {
@@ -118,6 +150,11 @@ internal sealed record Relation(uint Id, string Name, RelationKind Kind)
     /// <summary>Whether a write runs a trigger or a rule.</summary>
     public bool HasTrigger { get; init; }
 
+    public bool HasDeferrableTrigger { get; init; }
+
+    /// <summary>The columns of a table, in their order.</summary>
+    public List<CatalogColumn> Columns { get; } = [];
+
     /// <summary>The partitions, and the tables that inherit from this one.</summary>
     public List<uint> Children { get; } = [];
 
@@ -129,6 +166,12 @@ internal sealed record Relation(uint Id, string Name, RelationKind Kind)
     /// <summary>The tables whose foreign keys cascade from this one.</summary>
     public List<uint> Cascades { get; } = [];
 }
+
+/// <summary>A column of a <see cref="Relation"/>.</summary>
+/// <param name="Name">The name.</param>
+/// <param name="Type">The object ID of the type.</param>
+/// <param name="CanBeTag">Whether the column holds integers or GUIDs.</param>
+internal sealed record CatalogColumn(string Name, uint Type, bool CanBeTag);
 
 internal enum RelationKind
 {

@@ -10,11 +10,12 @@ using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Commits;
 
-/// <summary>The two statements with which <see cref="NewValueReader"/> reads one table.</summary>
+/// <summary>The statements with which <see cref="NewValueReader"/> reads one table.</summary>
 /// <remarks>
 /// The first one fetches the columns that are known to hold integers or GUIDs. The second one lists the columns that
 /// the table has now, because another model can query by a column that this one lacks. If it shows a further such
-/// column, the rows remain unread, and later queries fetch that column too.
+/// column, the rows remain unread, and later queries fetch that column too. In SQLite, any column can
+/// hold any type, so one statement fetches them all.
 /// </remarks>
 internal sealed class NewValueQuery
 {
@@ -45,19 +46,24 @@ internal sealed class NewValueQuery
         _table = rows.Key;
         _keys = [.. rows];
         _changes = changes;
-        _columns = KnownColumns.GetValue(_table, table =>
-            [.. table.Columns.Where(column => IsSqlite || TagValue.MayQualify(column)).Select(column => column.Name)]);
+        _columns = KnownColumns.GetValue(
+            _table, static table => [.. table.Columns.Where(TagValue.MayQualify).Select(column => column.Name)]);
     }
 
-    /// <summary>Whether a column can hold any type, whatever its declaration says.</summary>
     private bool IsSqlite => _provider is ProviderNames.Sqlite;
 
     /// <summary>Adds the statements and their parameters to a command, and returns their results' handlers.</summary>
     public ResultHandler[] AppendTo(DbCommand command)
     {
-        string columns = string.Join(", ", _columns.Select(name => _sql.DelimitIdentifier(name)));
         string table = _sql.DelimitIdentifier(_table.Name, _table.Schema);
         string condition = string.Join(" OR ", _keys.Select(key => FormatCondition(command, key)));
+        if (IsSqlite)
+        {
+            command.CommandText += $"SELECT * FROM {table} WHERE {condition};";
+            return [new(OnRow: AddRow)];
+        }
+
+        string columns = string.Join(", ", _columns.Select(name => _sql.DelimitIdentifier(name)));
         if (ProviderNames.IsMySql(_provider))
         {
             // An asterisk would omit the invisible columns.
@@ -104,8 +110,9 @@ internal sealed class NewValueQuery
     private void AddRow(DbDataReader row)
     {
         _rowCount++;
-        foreach ((int index, string name) in _columns.Index())
+        for (int index = 0; index < row.FieldCount; index++)
         {
+            string name = IsSqlite ? row.GetName(index) : _columns[index];
             IColumn? column = _table.FindColumn(name);
             if (_table.PrimaryKey!.Columns.Contains(column) || row.IsDBNull(index)) continue;
             if (IsSqlite && row.GetFieldType(index) == typeof(byte[])) continue;
@@ -114,7 +121,8 @@ internal sealed class NewValueQuery
             object value = row.GetValue(index);
             if (value is bool || (IsSqlite && !MayBeSqliteTag(column, value))) continue;
 
-            string? text = TagValue.TryParse(Convert.ToString(value, CultureInfo.InvariantCulture));
+            string? text =
+                TagValue.TryFormat(value) ?? TagValue.TryParse(Convert.ToString(value, CultureInfo.InvariantCulture));
             if (text is null) _changes.AddUnknownValue(_table.Name);
             else _changes.AddValue(_table.Name, name, text);
         }
@@ -134,7 +142,6 @@ internal sealed class NewValueQuery
 
     private void AddColumn(string name, string storeType)
     {
-        bool mayBeTag = IsSqlite || TagValue.IsQualifyingStoreType(storeType);
-        if (mayBeTag && !_columns.Contains(name)) _missingColumns.Add(name);
+        if (TagValue.IsQualifyingStoreType(storeType) && !_columns.Contains(name)) _missingColumns.Add(name);
     }
 }

@@ -9,7 +9,8 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// <remarks>
 /// The entities cannot supply these values: an entity may be a stub, another writer may have moved its row, and the
 /// writer's model may lack a column by which another model queries. If a later commit has already changed a row again,
-/// the values in between no longer matter, because a query that saw the row then has its row tag.
+/// the values in between no longer matter, because a query that saw the row then has its row tag. On PostgreSQL,
+/// a <see cref="Counters.NewValueProbe"/> has usually read the rows already.
 /// </remarks>
 internal static class NewValueReader
 {
@@ -24,12 +25,12 @@ internal static class NewValueReader
     public static async Task ReadAsync(
         DbContext context, ChangeSet changes, ChangeInvalidator invalidator, bool isAsync)
     {
-        NewValueQuery[] queries = [.. changes.UnreadRows.Select(rows => new NewValueQuery(context, rows, changes))];
-        if (queries.Length == 0) return;
+        if (changes.UnreadRows is not { Length: > 0 } tables) return;
 
-        ChangeSet unread = changes.Clone();
-        using ITimer timer = TimeProvider.System.CreateTimer(
-            state => _ = invalidator.InvalidateAsync(unread), null, MaxInvalidationDelay, Timeout.InfiniteTimeSpan);
+        // SQLite has no server that could stall.
+        NewValueQuery[] queries = [.. tables.Select(rows => new NewValueQuery(context, rows, changes))];
+        bool canStall = context.Database.ProviderName is not ProviderNames.Sqlite;
+        using ITimer? timer = canStall ? InvalidateLater(changes.Clone(), invalidator) : null;
         try
         {
             await SideQuery.RunAsync(context, command => Prepare(context, command, queries), isAsync);
@@ -43,6 +44,10 @@ internal static class NewValueReader
 
         Array.ForEach(queries, query => query.Complete());
     }
+
+    private static ITimer InvalidateLater(ChangeSet changes, ChangeInvalidator invalidator) =>
+        TimeProvider.System.CreateTimer(
+            state => _ = invalidator.InvalidateAsync(changes), null, MaxInvalidationDelay, Timeout.InfiniteTimeSpan);
 
     private static List<ResultHandler> Prepare(DbContext context, DbCommand command, NewValueQuery[] queries)
     {

@@ -24,7 +24,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         using var probe = CommitProbe.TryStart(connection);
         try
         {
-            return inner.Execute(Record(commandBatches, commands, probe), connection);
+            return inner.Execute(Record(commandBatches, commands, probe, connection), connection);
         }
         catch
         {
@@ -51,7 +51,8 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         using CommitProbe? probe = await CommitProbe.TryStartAsync(connection, isAsync: true);
         try
         {
-            return await inner.ExecuteAsync(Record(commandBatches, commands, probe), connection, cancellationToken);
+            IEnumerable<ModificationCommandBatch> recorded = Record(commandBatches, commands, probe, connection);
+            return await inner.ExecuteAsync(recorded, connection, cancellationToken);
         }
         catch
         {
@@ -68,7 +69,10 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
 
     // The batches must be enumerated lazily, because each one uses the keys that earlier ones have generated.
     private static IEnumerable<ModificationCommandBatch> Record(
-        IEnumerable<ModificationCommandBatch> batches, List<IReadOnlyModificationCommand> commands, CommitProbe? probe)
+        IEnumerable<ModificationCommandBatch> batches,
+        List<IReadOnlyModificationCommand> commands,
+        CommitProbe? probe,
+        IRelationalConnection connection)
     {
         foreach (ModificationCommandBatch batch in batches)
         {
@@ -79,14 +83,33 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
                 probe.AddOwnRows(command.TableName, count: 1);
             }
 
+            // Without a transaction of EF Core, the earlier batches have committed and released their locks.
+            bool isFirst = commands.Count == batch.ModificationCommands.Count;
+            bool holdsLocks = isFirst || connection.CurrentTransaction is not null;
+            if (!batch.AreMoreBatchesExpected && holdsLocks && probe?.PrepareLastCommand() is { } values)
+            {
+                AddWrittenRows(commands, values);
+            }
+
             yield return batch;
+        }
+    }
+
+    private static void AddWrittenRows(List<IReadOnlyModificationCommand> commands, NewValueProbe values)
+    {
+        foreach (IReadOnlyModificationCommand command in commands)
+        {
+            if (command is { Table: { } table, EntityState: not EntityState.Deleted })
+            {
+                values.AddRow(table, FindKey(command, table));
+            }
         }
     }
 
     private static ChangeSet ToChanges(
         List<IReadOnlyModificationCommand> commands, IRelationalConnection connection, CommitProbe? probe)
     {
-        var changes = new ChangeSet(connection.DbConnection.Database) { Counted = probe?.GetRows() };
+        var changes = new ChangeSet(connection.DbConnection.Database);
         foreach (IReadOnlyModificationCommand command in commands)
         {
             if (command is not { Table: { } table, StoreStoredProcedure: null })
@@ -96,13 +119,17 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
             }
 
             bool deletes = command.EntityState is EntityState.Deleted;
-            string? key = RowKey.TryFormat(table, column => TagValue.TryFormat(FindKeyValue(command, column)));
+            string? key = FindKey(command, table);
             if (key is null) changes.AddStatement(table, ChangeNotices.UnknownKey, cascades: deletes);
             else changes.AddStatement(table, [key], deletes);
         }
 
+        probe?.AddResultsTo(changes);
         return changes;
     }
+
+    private static string? FindKey(IReadOnlyModificationCommand command, ITable table) =>
+        RowKey.TryFormat(table, column => TagValue.TryFormat(FindKeyValue(command, column)));
 
     private static object? FindKeyValue(IReadOnlyModificationCommand command, IColumn column)
     {

@@ -1,14 +1,18 @@
 using System.Data.Common;
 using System.Globalization;
+using System.Text;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
+using Pinyon.EntityFrameworkCore.Drivers;
+using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>
 /// Adds a statement to the commands of one save, <c>ExecuteUpdate</c> or <c>ExecuteDelete</c>. The statement makes
-/// PostgreSQL publish the transaction's counters at the commit, and returns them with the transaction's ID.
+/// PostgreSQL publish the transaction's counters at the commit, and returns them with the transaction's ID. If the
+/// write is a whole transaction, its last statement also returns the rows' new values.
 /// </summary>
 /// <remarks>
 /// The answer is a notice and not a result set, so EF Core reads the command's results and errors as it always does.
@@ -21,21 +25,29 @@ internal sealed class CommitProbe : IDisposable
     /// <summary>The most tables that the statement names. For more, it searches the catalog.</summary>
     private const int MaxNamedTables = 16;
 
+    [ThreadStatic]
+    private static StringBuilder? _threadBuilder;
+
     private readonly CommandObserver _observer;
     private readonly DatabaseMonitor _monitor;
     private readonly DbConnection _connection;
     private readonly IDisposable _notices;
     private readonly CountedRows _rows;
+    private readonly bool _isWholeTransaction;
+    private NewValueProbe? _values;
+    private bool _isBeforeLastCommand;
     private bool _isInDoubt;
     private bool _awaitsNotice;
 
-    private CommitProbe(CommandObserver observer, DatabaseMonitor monitor, CountedRows rows, DbConnection connection)
+    private CommitProbe(
+        CommandObserver observer, DatabaseMonitor monitor, CountedRows rows, IRelationalConnection connection)
     {
         _observer = observer;
         _monitor = monitor;
         _rows = rows;
-        _connection = connection;
-        _notices = NpgsqlDriver.Listen(connection, OnNotice);
+        _connection = connection.DbConnection;
+        _isWholeTransaction = connection.CurrentTransaction is null && !ConnectionInspector.HasTransaction(_connection);
+        _notices = NpgsqlDriver.Listen(_connection, OnNotice);
         observer.Probe = this;
     }
 
@@ -63,7 +75,7 @@ internal sealed class CommitProbe : IDisposable
         }
 
         return monitor?.Positions is { } positions
-            ? new CommitProbe(observer, monitor, new CountedRows(monitor, positions), connection.DbConnection)
+            ? new CommitProbe(observer, monitor, new CountedRows(monitor, positions), connection)
             : null;
     }
 
@@ -83,9 +95,25 @@ internal sealed class CommitProbe : IDisposable
     /// <summary>Records that a statement may not have changed the rows that were added for it.</summary>
     public void Doubt() => _isInDoubt = true;
 
+    /// <summary>Records that the next command is the write's last one, and that all targets have been added.</summary>
+    /// <returns>The probe to which the caller adds the written rows, or null if they can still change.</returns>
+    public NewValueProbe? PrepareLastCommand()
+    {
+        // In the application's own transaction, a later command can change the rows unseen, as a deferred trigger can.
+        if (!_isWholeTransaction) return null;
+
+        _isBeforeLastCommand = true;
+        bool mayDefer = _rows.RunsTriggers && _rows.Positions.Catalog.HasDeferrableTrigger;
+        return _values = mayDefer ? null : new NewValueProbe(_rows.Positions.Catalog);
+    }
+
     /// <summary>Appends the statement to a command that is about to be sent.</summary>
     public void AppendTo(DbCommand command)
     {
+        bool isLast = _isBeforeLastCommand;
+        _isBeforeLastCommand = false;
+        if (!isLast) _values = null;
+
         // Npgsql sends several statements only if all parameters have names.
         bool isPositional = command.Parameters.Cast<DbParameter>().Any(each => each.ParameterName.Length == 0);
         if (command.Connection != _connection || isPositional)
@@ -95,22 +123,26 @@ internal sealed class CommitProbe : IDisposable
         }
 
         _awaitsNotice = true;
-        string counters = _rows.Tables is { Count: <= MaxNamedTables } tables
-            ? string.Concat(tables.Select(table => $", {table}, {CountRows($"{table}::oid")}"))
-            : $", (SELECT string_agg(oid || ' ' || n, ' ') FROM pg_class, LATERAL (SELECT {CountRows("oid")}) AS c (n) "
-                + "WHERE oid >= 16384 AND relkind = 'r' AND n > 0)";
         ReadOnlySpan<char> text = command.CommandText.AsSpan().TrimEnd();
         ReadOnlySpan<char> lastLine = text[(text.LastIndexOf('\n') + 1)..];
         bool isTerminated = lastLine is [.., ';'] && !lastLine.Contains("--", StringComparison.Ordinal);
-        command.CommandText = $"{text}\n{(isTerminated ? "" : ";")}DO $pinyon$BEGIN RAISE INFO USING MESSAGE = "
-            + $"concat_ws(' ', '{Prefix}', pg_stat_force_next_flush(), {CounterReader.ServerRun}, "
-            + $"txid_current_if_assigned(){counters}); EXCEPTION WHEN OTHERS THEN END$pinyon$";
+        bool needsKeys = _values is { NeedsKeys: true };
+        StringBuilder sql = TakeBuilder().Append(isTerminated ? "\n" : "\n;");
+        sql.Append(needsKeys ? $"{NewValueProbe.OpenKeys}DO $pinyon${NewValueProbe.KeyVariables}" : "DO $pinyon$");
+        sql.Append("BEGIN ");
+        AppendCounters(sql);
+        _values?.AppendTo(sql, command);
+        if (isLast && _rows.HasOnlyOwnRows) AppendMarkers(sql);
+        sql.Append("EXCEPTION WHEN OTHERS THEN END$pinyon$").Append(needsKeys ? NewValueProbe.CloseKeys : "");
+        command.CommandText = Concat(command.CommandText, text.Length, sql);
     }
 
-    /// <summary>
-    /// Returns the rows that the server has counted in a successful write, or null if they are in doubt.
-    /// </summary>
-    public CountedRows? GetRows() => _isInDoubt || _rows.Transaction == 0 ? null : _rows;
+    /// <summary>Adds the counted rows and the new values of a write, if they are known, to its changes.</summary>
+    public void AddResultsTo(ChangeSet changes)
+    {
+        changes.Counted = _isInDoubt || _rows.Transaction == 0 ? null : _rows;
+        _values?.AddValuesTo(changes);
+    }
 
     public void Dispose()
     {
@@ -118,16 +150,61 @@ internal sealed class CommitProbe : IDisposable
         _notices.Dispose();
 
         // The server may have stopped allowing the statement, which only a reading finds out.
-        if (_awaitsNotice) _monitor.Refresh();
+        if (_awaitsNotice || _values is { IsCatalogOutdated: true }) _monitor.Refresh();
     }
+
+    private static StringBuilder TakeBuilder() => (_threadBuilder ??= new StringBuilder()).Clear();
+
+    private static string Concat(string start, int startLength, StringBuilder end) =>
+        string.Create(startLength + end.Length, (start, end), static (target, parts) =>
+        {
+            int length = target.Length - parts.end.Length;
+            parts.start.AsSpan(0, length).CopyTo(target);
+            parts.end.CopyTo(0, target[length..], parts.end.Length);
+        });
 
     private static string CountRows(string table) =>
         $"pg_stat_get_xact_tuples_inserted({table}) + pg_stat_get_xact_tuples_updated({table}) "
         + $"+ pg_stat_get_xact_tuples_deleted({table})";
 
+    private void AppendCounters(StringBuilder sql)
+    {
+        sql.Append($"RAISE INFO USING MESSAGE = concat_ws(' ', '{Prefix}', pg_stat_force_next_flush(), ");
+        sql.Append($"{CounterReader.ServerRun}, txid_current_if_assigned()");
+        if (_rows.Tables is { Count: <= MaxNamedTables } tables)
+        {
+            foreach (uint table in tables)
+            {
+                sql.Append(CultureInfo.InvariantCulture, $", {table}, {CountRows($"'{table}'")}");
+            }
+        }
+        else
+        {
+            sql.Append(", (SELECT string_agg(oid || ' ' || n, ' ') FROM pg_class, LATERAL (SELECT ");
+            sql.Append(CountRows("oid")).Append(") AS c (n) WHERE oid >= 16384 AND relkind = 'r' AND n > 0)");
+        }
+
+        sql.Append("); ");
+    }
+
+    // A marker tells a listener that this transaction's report is worth waiting for.
+    private void AppendMarkers(StringBuilder sql)
+    {
+        foreach (string marker in _monitor.FindListenerMarkers())
+        {
+            sql.Append("PERFORM pg_logical_emit_message(true, '").Append(marker).Append("', ''); ");
+        }
+    }
+
     // The text is "pinyon RUN TRANSACTION", and a pair of numbers for each table. A write of no row has no transaction.
     private void OnNotice(string text)
     {
+        if (text.StartsWith(NewValueProbe.Prefix, StringComparison.Ordinal))
+        {
+            _values?.OnNotice(text[NewValueProbe.Prefix.Length..]);
+            return;
+        }
+
         string[] words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         _awaitsNotice &= words is not [Prefix, ..];
         if (words is not [Prefix, var run, var id, .. var counters] || counters.Length % 2 != 0) return;

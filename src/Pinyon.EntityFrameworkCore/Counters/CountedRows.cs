@@ -32,6 +32,11 @@ internal sealed class CountedRows(DatabaseMonitor monitor, DatabasePositions pos
     /// <summary>The object IDs of the tables whose counters are needed, or null for all tables.</summary>
     public HashSet<uint>? Tables => _derived is null ? null : [.. _written.Keys, .. _derived];
 
+    public bool RunsTriggers => _derived is null;
+
+    /// <summary>Whether the write has no trigger and no cascade.</summary>
+    public bool HasOnlyOwnRows => _derived is { Count: 0 };
+
     /// <summary>Records that a table is about to be written.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="cascades">Whether the write deletes rows or changes their keys.</param>
@@ -100,6 +105,8 @@ internal sealed class CountedRows(DatabaseMonitor monitor, DatabasePositions pos
 
         // The catalog may lack a new table or partition.
         if (_ownRows.Any(own => counted[own.Key].Sum(each => each.Value) < own.Value)) monitor.Refresh();
+        bool hasListener = monitor.FindListenerMarkers().Length > 0;
+        if (hasListener) reported.AddRange(changes.HashTags().Select(ReportedRows.ForTags));
         return () => monitor.Send(new CommitReport(positions.Database, Transaction, [.. reported]));
     }
 }

@@ -21,7 +21,7 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         $"{ServerRun} || ' ' || (SELECT oid FROM pg_database WHERE datname = current_database())";
 
     /// <summary>The first version of PostgreSQL in which a session can publish its counters at once.</summary>
-    private const int MinVersion = 15;
+    public const int MinVersion = 15;
 
     private const string Settings = "Pooling=false;Multiplexing=false;Enlist=false;Max Auto Prepare=0;Timeout=5;"
         + "Command Timeout=5;Application Name=pinyon-counters";
@@ -71,7 +71,8 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         COMMIT
         """;
 
-    // The heap is the access method with the ID 2. A function that is not immutable can read any table.
+    // The heap is the access method with the ID 2. A function that is not immutable can read any table. A domain has
+    // the output function of its base type.
     private const string CatalogQuery = $"""
         BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
         {CatalogVersionQuery};
@@ -79,8 +80,14 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         SELECT oid::int8, relname::text,
             CASE WHEN relkind = 'v' THEN 'View' WHEN relkind = 'p' THEN 'Partitioned'
                 WHEN relam = 2 THEN 'Counted' ELSE 'Uncounted' END,
-            relispartition, relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND NOT tgisinternal)
+            relispartition, relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND NOT tgisinternal),
+            EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND NOT tgisinternal AND tgdeferrable)
         FROM own WHERE relkind <> 'c';
+        {Relations}
+        SELECT attrelid::int8, attname::text, atttypid::int8,
+            typoutput IN ('int2out'::regproc, 'int4out'::regproc, 'int8out'::regproc, 'uuid_out'::regproc)
+        FROM own JOIN pg_attribute ON attrelid = own.oid JOIN pg_type t ON t.oid = atttypid
+        WHERE relkind = 'r' AND NOT relispartition AND attnum > 0 ORDER BY attnum;
         SELECT inhparent::int8, inhrelid::int8 FROM pg_inherits;
         SELECT confrelid::int8, conrelid::int8 FROM pg_constraint
         WHERE contype = 'f' AND (confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r'));
@@ -215,7 +222,15 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             {
                 IsPartition = rows.GetBoolean(3),
                 HasTrigger = rows.GetBoolean(4),
+                HasDeferrableTrigger = rows.GetBoolean(5),
             };
+        }
+
+        await rows.NextResultAsync(token);
+        while (await rows.ReadAsync(token))
+        {
+            var column = new CatalogColumn(rows.GetString(1), (uint)rows.GetInt64(2), rows.GetBoolean(3));
+            relations.GetValueOrDefault(rows.GetInt64(0))?.Columns.Add(column);
         }
 
         await ReadEdgesAsync(relation => relation.Children);

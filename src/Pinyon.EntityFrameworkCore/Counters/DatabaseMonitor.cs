@@ -1,6 +1,4 @@
 using System.Data.Common;
-using System.Runtime.InteropServices;
-using Microsoft.EntityFrameworkCore.Migrations;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Accounting;
@@ -9,26 +7,20 @@ using Pinyon.EntityFrameworkCore.Tags;
 namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>
-/// Drives the <see cref="ChangeLedger"/> of one database: reads the counters while old entries are in use, exchanges
-/// ranges with the cluster, and removes the tags of unexplained changes. This class is thread-safe.
+/// Gives the <see cref="ChangeLedger"/> of one database its readings and reports, and acts on its judgments: allows or
+/// refuses the hits of old entries, and removes the tags of unexplained changes. This class is thread-safe.
 /// </summary>
-/// <param name="address">The database.</param>
-/// <param name="reader">Reads the database's counters.</param>
-/// <param name="host">The services that all monitors of the instance share.</param>
-internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader reader, MonitorHost host)
+internal sealed class DatabaseMonitor
 {
     // All durations are in milliseconds.
 
     /// <summary>The time after its start for which a reading allows hits.</summary>
     public const long ReadingLifetime = 4000;
 
-    private const long ReadingInterval = 1000;
+    private const long ReadingInterval = ReadingSchedule.Interval;
 
     /// <summary>The pause before an unsettled reading is judged again, and the further one before the next.</summary>
     private const long RetryInterval = 100;
-
-    /// <summary>The time after a hit of an old entry for which the readings continue.</summary>
-    private const long DemandDuration = 5000;
 
     /// <summary>The shortest time between two readings that only bring the catalog up to date.</summary>
     private const long RefreshInterval = 10_000;
@@ -36,36 +28,34 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
     /// <summary>The age of the latest reading at which a write starts another, to learn of new triggers.</summary>
     private const long CatalogLifetime = 60_000;
 
-    /// <summary>The time after the last reading for a hit at which the connection is closed.</summary>
-    private const long IdleTimeout = 60_000;
-
     /// <summary>The number of half seconds after which a reading without an answer begins an outage.</summary>
     private const int PatienceSteps = 4;
-
-    private const int MaxShareAttempts = 3;
 
     private readonly Lock _lock = new();
     private readonly ChangeLedger _ledger = new();
     private readonly HashSet<string> _uncountedTables = new(StringComparer.Ordinal);
-    private readonly Deadline _firstReading = Deadline.After(TimeSpan.FromMilliseconds(ReadingInterval), host.Time);
-    private HashSet<string> _followedSets = [];
-    private long _followedUntil;
+    private readonly CounterReader _reader;
+    private readonly MonitorHost _host;
+    private readonly ReadingSchedule _schedule;
+    private readonly RangeExchanger _ranges;
+    private readonly Deadline _firstReading;
+    private FollowedSets _followed = FollowedSets.None;
 
-    /// <summary>Ends the pause of the running loop, or is null if no loop runs.</summary>
-    private TaskCompletionSource? _wake;
+    /// <summary>Creates a monitor, which reads nothing before its first use.</summary>
+    /// <param name="address">The database.</param>
+    /// <param name="reader">Reads the database's counters.</param>
+    /// <param name="host">The services that all monitors of the instance share.</param>
+    public DatabaseMonitor(DatabaseAddress address, CounterReader reader, MonitorHost host)
+    {
+        Address = address;
+        _reader = reader;
+        _host = host;
+        _schedule = new ReadingSchedule(host, Link, reader, PollAsync);
+        _ranges = new RangeExchanger(host, _ledger, _lock);
+        _firstReading = Deadline.After(TimeSpan.FromMilliseconds(ReadingInterval), host.Time);
+    }
 
-    private long _demandedUntil = long.MinValue / 2;
-    private long _refreshedAt = long.MinValue / 2;
-
-    /// <summary>The time until which readings follow each other quickly, because an instance is joining.</summary>
-    private long _hurriesUntil;
-
-    /// <summary>
-    /// The time until which this instance may still receive the ranges from before its first reading.
-    /// </summary>
-    private long _joinsUntil = long.MaxValue;
-
-    public DatabaseAddress Address => address;
+    public DatabaseAddress Address { get; }
 
     public DatabaseLink Link { get; } = new();
 
@@ -90,7 +80,7 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
     public bool IsStarting =>
         Positions is null && Link.Status is LinkStatus.Reading && _firstReading.Remaining > TimeSpan.Zero;
 
-    private long Now => host.Group.Api.L2.Time.Now;
+    private long Now => _host.Now;
 
     /// <summary>Records that the application uses a connection to the database.</summary>
     public void OnUse(DbConnection connection)
@@ -98,7 +88,7 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         if (Positions is not null && Link.Status is LinkStatus.Reading) return;
 
         // An interceptor may have given the connection a new password.
-        if (Refresh()) reader.Template = (DbConnection)((ICloneable)connection).Clone();
+        if (Refresh()) _reader.Template = (DbConnection)((ICloneable)connection).Clone();
     }
 
     /// <summary>Records that the application is about to write to the database.</summary>
@@ -114,25 +104,15 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
     public async Task WaitForStartAsync()
     {
         CallerContext.LeaveInAsyncMethod();
-        for (Task progress = host.Progress; IsStarting; progress = host.Progress)
+        for (Task progress = _host.Progress; IsStarting; progress = _host.Progress)
         {
-            await progress.CompletesWithinAsync(_firstReading.Remaining, host.Time, CancellationToken.None);
+            await progress.CompletesWithinAsync(_firstReading.Remaining, _host.Time, CancellationToken.None);
         }
     }
 
     /// <summary>Starts one reading, and returns true, unless this method has recently done so.</summary>
-    public bool Refresh()
-    {
-        lock (_lock)
-        {
-            long interval = Positions is null && Link.Problem is null ? ReadingInterval : RefreshInterval;
-            if (Now - _refreshedAt < interval) return false;
-
-            _refreshedAt = Now;
-            Wake();
-            return true;
-        }
-    }
+    public bool Refresh() =>
+        _schedule.TryRefresh(Positions is null && Link.Problem is null ? ReadingInterval : RefreshInterval);
 
     /// <summary>Records that a query has read a table without a stamp, or any table if the name is null.</summary>
     public void OnUncounted(string? table)
@@ -146,9 +126,7 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
     {
         lock (_lock)
         {
-            bool wasIdle = Now >= _demandedUntil;
-            _demandedUntil = Now + DemandDuration;
-            if (wasIdle || (Link.Status is LinkStatus.Reading && !IsLatestNewerThan(ReadingLifetime))) Wake();
+            _schedule.Demand(isOverdue: Link.Status is LinkStatus.Reading && !IsLatestNewerThan(ReadingLifetime));
         }
     }
 
@@ -161,9 +139,9 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
 
             account.IsUsed = true;
             Demand();
-            bool isFollowed = _followedSets.Contains(account.Set.Key);
+            bool isFollowed = _followed.Keys.Contains(account.Set.Key);
             bool isAccounted = stamp.Position >= account.AccountedFrom;
-            long entryTime = host.Clock.Now;
+            long entryTime = _host.Clock.Now;
             if (Link.Status is LinkStatus.Outage)
             {
                 return new Verdict(isAccounted || isFollowed ? entryTime + ReadingInterval : 0, IsPending: false);
@@ -171,23 +149,23 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
 
             long until = Math.Max(
                 isAccounted ? account.ConfirmedUntil : 0,
-                isFollowed ? Math.Min(_followedUntil, _ledger.Latest!.ValidUntil) : 0);
-            bool mayBeConfirmed = isAccounted ? MayBeConfirmed(account) : Now < _joinsUntil;
+                isFollowed ? Math.Min(_followed.Until, _ledger.Latest!.ValidUntil) : 0);
+            bool mayBeConfirmed = isAccounted ? MayBeConfirmed(account) : _ranges.IsJoining;
             mayBeConfirmed |= isFollowed && !IsLatestNewerThan(ReadingLifetime);
             return new Verdict(until, until <= entryTime && mayBeConfirmed && Link.Status is LinkStatus.Reading);
         }
     }
 
     /// <summary>Returns whether a healthy listener follows a table.</summary>
-    public bool IsFollowed(string table)
-    {
-        lock (_lock) return host.Clock.Now < _followedUntil && _followedSets.Contains(TableCatalog.Normalize(table));
-    }
+    public bool IsFollowed(string table) => IsSetFollowed(TableCatalog.Normalize(table));
+
+    /// <inheritdoc cref="MonitorHost.FindListenerMarkers"/>
+    public string[] FindListenerMarkers() => Positions is { } known ? _host.FindListenerMarkers(known.Database) : [];
 
     /// <summary>Reports a commit of this instance to all instances.</summary>
     public void Send(CommitReport report)
     {
-        if (report.Tables.Length > 0) host.Reports.Send(report);
+        if (report.Tables.Length > 0) _host.Reports.Send(report);
     }
 
     /// <summary>Receives a report of any database, or the request of a joining instance.</summary>
@@ -196,7 +174,7 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         lock (_lock)
         {
             if (report.Tables.Length > 0) _ledger.AddReport(report, Now);
-            else if (report.Database == _ledger.Latest?.Database) Hurry();
+            else if (report.Database == _ledger.Latest?.Database) _schedule.Hurry();
         }
     }
 
@@ -205,15 +183,14 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
     /// </summary>
     public bool TryShareForSuccessors()
     {
-        lock (_lock)
-        {
-            if (Positions is not null) Wake();
-            return Positions is not null;
-        }
+        if (Positions is null) return false;
+
+        _schedule.Wake();
+        return true;
     }
 
     private bool IsLatestNewerThan(long age) =>
-        _ledger.Latest is { } latest && host.Clock.Now < latest.ValidUntil - ReadingLifetime + age;
+        _ledger.Latest is { } latest && _host.Clock.Now < latest.ValidUntil - ReadingLifetime + age;
 
     // A caller does not wait for the late reports of a table that other programs keep changing.
     private bool MayBeConfirmed(TableAccount account) =>
@@ -221,42 +198,8 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         || !IsLatestNewerThan(ReadingLifetime)
         || (Now - since < TableAccount.MaxReportDelay / 2 && !account.History.IsFrequent(Now));
 
-    private void Hurry()
-    {
-        if (Now >= _hurriesUntil) Wake();
-        _hurriesUntil = Now + ReadingInterval;
-    }
-
-    private void Wake()
-    {
-        if (_wake is not null)
-        {
-            _wake.TrySetResult();
-            return;
-        }
-
-        _wake = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        host.Tasks.RunWithoutContext(RunAsync);
-    }
-
-    private async Task RunAsync()
-    {
-        try
-        {
-            do await PollAsync();
-            while (NeedsReadings() || await WaitWhileIdleAsync());
-        }
-        catch (Exception)
-        {
-            // The node is stopping. After any other failure, no reading confirms an entry until the next demand.
-            await reader.DisposeAsync();
-            Link.OnIdle();
-            lock (_lock) _wake = null;
-            throw;
-        }
-    }
-
-    private async Task PollAsync()
+    // Returns the pause before the next reading.
+    private async Task<long> PollAsync()
     {
         // 1. Read the counters, and judge them by the reports so far.
         long startedAt = Now;
@@ -264,31 +207,8 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         await SettleAsync();
 
         // 2. Give late reports a moment. If they do not settle the reading, it may have raced with a commit.
-        if (IsUnsettled() && !await WaitForWakeAsync(RetryInterval)) await SettleAsync();
-        bool isUrgent = IsUnsettled();
-        if (NeedsReadings()) await WaitForWakeAsync(isUrgent ? RetryInterval : startedAt + ReadingInterval - Now);
-    }
-
-    // Returns false if the loop ends. Only an instance that has served old entries keeps its connection for a while.
-    private async Task<bool> WaitWhileIdleAsync()
-    {
-        Link.OnIdle();
-        if (await WaitForWakeAsync(Math.Max(0, Volatile.Read(ref _demandedUntil) + IdleTimeout - Now))) return true;
-
-        await reader.DisposeAsync();
-        lock (_lock)
-        {
-            if (!_wake!.Task.IsCompleted) _wake = null;
-            return _wake is not null;
-        }
-    }
-
-    private ValueTask<bool> WaitForWakeAsync(long milliseconds) => _wake!.Task.CompletesWithinAsync(
-        TimeSpan.FromMilliseconds(Math.Max(0, milliseconds)), host.Time, host.Tasks.Stopping);
-
-    private bool NeedsReadings()
-    {
-        lock (_lock) return Now < Math.Max(_demandedUntil, _hurriesUntil);
+        if (IsUnsettled() && !await _schedule.WaitForWakeAsync(RetryInterval)) await SettleAsync();
+        return IsUnsettled() ? RetryInterval : startedAt + ReadingInterval - Now;
     }
 
     private bool IsUnsettled()
@@ -297,27 +217,30 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         {
             if (Link.Status is not LinkStatus.Reading) return false;
 
-            return Now < _hurriesUntil || _ledger.Accounts
+            return _schedule.IsHurried || _ledger.Accounts
                 .Where(account => account is { IsUsed: true, IsSettled: false })
                 .Any(account => !account.History.IsFrequent(Now) && !IsFollowed(account));
         }
     }
 
-    private bool IsFollowed(TableAccount account) =>
-        host.Clock.Now < _followedUntil && _followedSets.Contains(account.Set.Key);
+    private bool IsFollowed(TableAccount account) => IsSetFollowed(account.Set.Key);
+
+    private bool IsSetFollowed(string key)
+    {
+        lock (_lock) return _host.Clock.Now < _followed.Until && _followed.Keys.Contains(key);
+    }
 
     private async Task ReadAsync()
     {
-        lock (_lock) _wake = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        CancellationToken stopping = host.Tasks.Stopping;
-        Task<CounterReading> reading = reader.ReadAsync(() => (Now, host.Clock.Now + ReadingLifetime), stopping);
+        CancellationToken stopping = _host.Tasks.Stopping;
+        Task<CounterReading> reading = _reader.ReadAsync(() => (Now, _host.Clock.Now + ReadingLifetime), stopping);
 
         // Count steps instead of time, so that a pause of this process does not look like an outage.
         var step = TimeSpan.FromMilliseconds(ReadingInterval / 2);
-        for (int i = 1; !await reading.CompletesWithinAsync(step, host.Time, CancellationToken.None); i++)
+        for (int i = 1; !await reading.CompletesWithinAsync(step, _host.Time, CancellationToken.None); i++)
         {
             if (i >= PatienceSteps) Link.OnSilence();
-            host.OnProgress();
+            _host.OnProgress();
         }
 
         try
@@ -337,112 +260,49 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         lock (_lock)
         {
             _ledger.AddReading(reading, Now);
-            Positions = new DatabasePositions(reading.Database, reader.Identity, reading.Catalog, _ledger.GetStamps());
+            Positions = new DatabasePositions(reading.Database, _reader.Identity, reading.Catalog, _ledger.GetStamps());
             Link.OnReading();
 
             // This reading has answered the requests that arrived while it ran, unless the clock has jumped meanwhile.
-            if (IsLatestNewerThan(ReadingInterval) && Now < _demandedUntil)
-            {
-                _wake = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            }
+            if (IsLatestNewerThan(ReadingInterval)) _schedule.OnAnswered();
         }
     }
 
     private async Task SettleAsync()
     {
+        CounterReading? latest = Link.Status is LinkStatus.Reading ? _ledger.Latest : null;
         UnexplainedChange[] changes;
         lock (_lock)
         {
-            FindFollowedSets();
+            if (latest is not null) _followed = FollowedSets.Find(latest.Catalog, _host.FindListened(latest.Database));
             changes = Array.FindAll(_ledger.Judge(Now), NeedsRemoval);
         }
 
-        host.OnProgress();
-        if (Link.Status is LinkStatus.Reading && _ledger.Latest is { } latest)
+        _host.OnProgress();
+        if (latest is not null)
         {
-            Remove(await ShareAsync(latest.Database, changes));
+            Remove(await _ranges.ExchangeAsync(latest.Database, changes, isAwaited: _schedule.IsHurried));
             SharedAt = latest.StartedAt;
         }
 
-        host.Notices.SetShortLives(address, address.Name, FindShortLives());
-        host.OnProgress();
-    }
-
-    private void FindFollowedSets()
-    {
-        if (Link.Status is not LinkStatus.Reading || _ledger.Latest is not { } latest) return;
-
-        _followedSets = [];
-        if (host.FindListened(latest.Database) is not { } listened) return;
-
-        TableSet[] sets = latest.Catalog.Sets;
-        TableSet[] named = Array.FindAll(sets, set => set.CanBeFollowed && listened.Tables.Contains(set.Key));
-
-        // The history of migrations changes only together with the catalog, or with tables that are followed.
-        IEnumerable<uint> history = latest.Catalog.GetStorage(HistoryRepository.DefaultTableName);
-        HashSet<uint> tables = [.. named.SelectMany(set => set.Tables), .. history];
-        IEnumerable<TableSet> unnamed = sets.Where(set => set.Name is null && tables.IsSupersetOf(set.Tables));
-        _followedSets = [.. named.Concat(unnamed).Select(set => set.Key)];
-        _followedUntil = listened.Until;
+        _host.Notices.SetShortLives(Address, Address.Name, FindShortLives());
+        _host.OnProgress();
     }
 
     // The removal of a table includes the tag of any table. A view or partition has tags only if a model maps it.
     private bool NeedsRemoval(UnexplainedChange change) => change.Account is not { } account
         || (account.Set.Name is not null && (account.Set.IsPlainTable || account.IsUsed) && !IsFollowed(account));
 
-    // Exchanges ranges with the cluster, and returns the changes that this instance is the first to have found.
-    private async Task<UnexplainedChange[]> ShareAsync(ulong database, UnexplainedChange[] changes)
-    {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(ReadingInterval), host.Time);
-        var shared = new SharedRanges(host.Group, database);
-        try
-        {
-            int maxAttempts = changes.Length > 0 || Now < _hurriesUntil ? MaxShareAttempts : 1;
-            for (int attempt = 1; attempt <= maxAttempts; attempt++)
-            {
-                await shared.ReadAsync(timeout.Token);
-                Dictionary<ulong, AccountedRange> merged;
-                lock (_lock)
-                {
-                    changes = Array.FindAll(changes, change => !_ledger.IsKnown(change, shared.Ranges));
-                    merged = _ledger.Merge(shared.Ranges);
-                    WaitForEarlierRanges(database, shared.Ranges, merged);
-                }
-
-                if (await shared.TryWriteAsync(merged, timeout.Token)) break;
-            }
-        }
-        catch (Exception exception) when (exception is CacheException or OperationCanceledException)
-        {
-            // The node reports its own failures, and this instance's own ranges suffice for freshness.
-            lock (_lock) _joinsUntil = Math.Min(_joinsUntil, Now);
-        }
-
-        return changes;
-    }
-
-    // The cluster's range of a busy table ends before this instance's first reading, until an instance reads again.
-    private void WaitForEarlierRanges(
-        ulong database, Dictionary<ulong, AccountedRange> shared, Dictionary<ulong, AccountedRange> merged)
-    {
-        if (_joinsUntil != long.MaxValue) return;
-
-        bool hasGap = merged.Any(
-            own => shared.TryGetValue(own.Key, out AccountedRange other) && other.To < own.Value.From);
-        _joinsUntil = hasGap ? Now + ReadingInterval : 0;
-        if (hasGap) host.Tasks.Defer(() => host.Reports.Send(new CommitReport(database, Transaction: 0, Tables: [])));
-    }
-
     private void Remove(UnexplainedChange[] changes)
     {
-        var removal = new ChangeSet(address.Name);
+        var removal = new ChangeSet(Address.Name);
         foreach (UnexplainedChange change in changes)
         {
             if (change.Account is { } account) removal.AddUnknownRows(account.Set.Name!, ChangeNotices.Unexplained);
             else removal.AddUnknownTables(ChangeNotices.CatalogChange);
         }
 
-        host.Tasks.Observe(host.Invalidator.InvalidateAsync(removal));
+        _host.Tasks.Observe(_host.Invalidator.InvalidateAsync(removal));
     }
 
     private DependencyNotice[] FindShortLives()
@@ -463,9 +323,3 @@ internal sealed class DatabaseMonitor(DatabaseAddress address, CounterReader rea
         }
     }
 }
-
-/// <summary>The answer of a <see cref="DatabaseMonitor"/> for one table of an old entry.</summary>
-/// <param name="Until">The time until which the table allows hits, on the clock by which entries expire.</param>
-/// <param name="IsPending">Whether that time has passed, but a reading or report may extend it shortly.</param>
-[StructLayout(LayoutKind.Auto)]
-internal readonly record struct Verdict(long Until, bool IsPending);

@@ -1,4 +1,4 @@
-using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.EntityFrameworkCore.Accounting;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -15,8 +15,14 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 internal sealed record MonitorHost(
     NodeApi Node, CacheGroup Group, ReportChannel Reports, ChangeInvalidator Invalidator, DependencyReporter Notices)
 {
-    private readonly ConcurrentDictionary<object, ListenedTables> _listened = new();
+    private ImmutableDictionary<object, ListenedTables> _listened = ImmutableDictionary<object, ListenedTables>.Empty;
     private TaskCompletionSource _progress = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Occurs for the report of each commit in the cluster, on the thread that has received it.</summary>
+    public event Action<CommitReport>? Reported;
+
+    /// <summary>The time in milliseconds on the clock of the ledgers.</summary>
+    public long Now => Group.Api.L2.Time.Now;
 
     /// <summary>The clock by which entries expire.</summary>
     public MonotonicTime Clock => Group.Api.L2.EntryTime;
@@ -31,21 +37,37 @@ internal sealed record MonitorHost(
     public void OnProgress() =>
         Interlocked.Exchange(ref _progress, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
+    public void OnReport(CommitReport report) => Reported?.Invoke(report);
+
     /// <summary>Replaces what is known about one listener.</summary>
-    public void SetListened(object listener, ListenedTables tables) => _listened[listener] = tables;
+    public void SetListened(object listener, ListenedTables tables) =>
+        ImmutableInterlocked.AddOrUpdate(ref _listened, listener, tables, (_, _) => tables);
+
+    /// <summary>Returns the <see cref="ListenedTables.Marker"/> of each healthy listener of the database.</summary>
+    public string[] FindListenerMarkers(ulong database) =>
+        _listened.IsEmpty ? [] : [.. FindHealthy(database).Select(each => each.Marker)];
 
     /// <summary>Returns the tables of a database that healthy listeners follow, or null if there are none.</summary>
     public ListenedTables? FindListened(ulong database)
     {
-        ListenedTables[] all = [.. _listened.Values.Where(each => each.Database == database && Clock.Now < each.Until)];
+        ListenedTables[] all = [.. FindHealthy(database)];
         return all.Length == 0
             ? null
             : new ListenedTables(database, [.. all.SelectMany(each => each.Tables)], all.Min(each => each.Until));
     }
+
+    private IEnumerable<ListenedTables> FindHealthy(ulong database) =>
+        _listened.Values.Where(each => each.Database == database && Clock.Now < each.Until);
 }
 
 /// <summary>The tables whose changes a listener has recently been seen to invalidate without a gap.</summary>
 /// <param name="Database">The <see cref="CounterReading.Database"/>.</param>
 /// <param name="Tables">The normalized names of the tables.</param>
 /// <param name="Until">The time until which that allows hits, on the clock by which entries expire.</param>
-internal sealed record ListenedTables(ulong Database, HashSet<string> Tables, long Until);
+internal sealed record ListenedTables(ulong Database, HashSet<string> Tables, long Until)
+{
+    /// <summary>
+    /// The prefix of a message in the write-ahead log that makes the listener wait for the transaction's report.
+    /// </summary>
+    public string Marker { get; init; } = "";
+}

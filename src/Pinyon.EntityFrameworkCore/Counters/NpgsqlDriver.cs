@@ -30,6 +30,11 @@ internal static class NpgsqlDriver
 
     private sealed class Subscription : IDisposable
     {
+        private static readonly Type? HandlerType = Notice?.EventHandlerType;
+
+        private static readonly MethodInfo Handler =
+            typeof(Subscription).GetMethod(nameof(OnNotice), BindingFlags.Instance | BindingFlags.NonPublic)!;
+
         private readonly DbConnection _connection;
         private readonly Action<string> _onNotice;
         private readonly Delegate? _handler;
@@ -38,8 +43,7 @@ internal static class NpgsqlDriver
         {
             _connection = connection;
             _onNotice = onNotice;
-            Action<object, EventArgs> handler = OnNotice;
-            _handler = Notice is null ? null : handler.Method.CreateDelegate(Notice.EventHandlerType!, this);
+            _handler = HandlerType is null ? null : Handler.CreateDelegate(HandlerType, this);
             Notice?.AddEventHandler(connection, _handler);
         }
 

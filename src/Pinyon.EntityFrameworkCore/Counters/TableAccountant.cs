@@ -139,7 +139,7 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
 
         MonitorHost host = Host!;
         using var timeout = new CancellationTokenSource(MaxWait, host.Time);
-        long now = host.Group.Api.L2.Time.Now;
+        long now = host.Now;
         DatabaseMonitor[] sharing = [.. _monitors.Where(monitor => monitor.TryShareForSuccessors())];
         try
         {
@@ -287,5 +287,6 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
     private void OnReport(CommitReport report)
     {
         foreach (DatabaseMonitor monitor in _monitors) monitor.OnReport(report);
+        if (_host.IsValueCreated) Host?.OnReport(report);
     }
 }

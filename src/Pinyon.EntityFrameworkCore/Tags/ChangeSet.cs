@@ -28,10 +28,9 @@ internal sealed class ChangeSet(string database)
     public string DatabaseTag => new DatabaseTags(database).WholeDatabase;
 
     /// <summary>The keys of the inserted or updated rows whose new values are still missing, by table.</summary>
-    public IEnumerable<IGrouping<ITable, string>> UnreadRows => _tables.Values
-        .Where(table => _unknownTables is null && table is { UnknownRows: null, HasUnknownValues: false })
-        .SelectMany(table => table.UnreadRows)
-        .GroupBy(row => row.Table, row => row.Key);
+    public IGrouping<ITable, string>[] UnreadRows => _unknownTables is null && _tables.Values.Any(NeedsValues)
+        ? [.. _tables.Values.Where(NeedsValues).SelectMany(GetUnreadRows).GroupBy(row => row.Table, row => row.Key)]
+        : [];
 
     /// <summary>Explains each change that invalidates more than its own rows and values.</summary>
     public IEnumerable<DependencyNotice> Notices => _unknownTables is { } notice
@@ -117,9 +116,34 @@ internal sealed class ChangeSet(string database)
         var names = new DatabaseTags(database);
         if (_unknownTables is not null) return [names.WholeDatabase];
 
-        IEnumerable<string> tags = _tables.SelectMany(each => each.Value.GetTags(names, each.Key));
-        return [names.AnyTable, .. tags.Distinct(StringComparer.Ordinal)];
+        HashSet<string> tags = new(StringComparer.Ordinal) { names.AnyTable };
+        foreach ((string name, TableChanges table) in _tables) table.AddTags(tags, names, name);
+        return [.. tags];
     }
+
+    /// <summary>Returns a hash of the tags of each table, or that of the database's tag if it replaces them.</summary>
+    public IEnumerable<ulong> HashTags() => _unknownTables is null
+        ? _tables.Select(each => each.Value.HashTags(new DatabaseTags(database), each.Key))
+        : [StableHash.OfName(DatabaseTag)];
+
+    /// <summary>Forgets the tables whose queries another removal has already reached.</summary>
+    /// <param name="wasRemoved">Returns whether <see cref="HashTags"/> of that removal has a given result.</param>
+    public void ExceptWith(Func<ulong, bool> wasRemoved)
+    {
+        var names = new DatabaseTags(database);
+        var wholeTable = new TableChanges { UnknownRows = ChangeNotices.UnknownKey };
+        bool isAllRemoved = wasRemoved(StableHash.OfName(DatabaseTag));
+        foreach ((string name, TableChanges table) in _tables)
+        {
+            bool isRemoved = wasRemoved(table.HashTags(names, name)) || wasRemoved(wholeTable.HashTags(names, name));
+            if (isRemoved || isAllRemoved) _tables.Remove(name);
+        }
+    }
+
+    private static bool NeedsValues(TableChanges table) =>
+        table is { UnknownRows: null, HasUnknownValues: false, UnreadRows.Count: > 0 };
+
+    private static HashSet<(ITable Table, string Key)> GetUnreadRows(TableChanges table) => table.UnreadRows;
 
     private TableChanges GetTable(string name) =>
         _tables.TryGetValue(name, out TableChanges? changes) ? changes : _tables[name] = new TableChanges();
@@ -184,20 +208,39 @@ internal sealed class ChangeSet(string database)
             foreach ((string, string) value in other._values) AddValue(value);
         }
 
-        public List<string> GetTags(DatabaseTags names, string table)
+        public void AddTags(HashSet<string> tags, DatabaseTags names, string table)
         {
-            if (UnknownRows is not null) return [names.AnyRow(table), names.WholeTable(table)];
+            tags.Add(names.AnyRow(table));
+            if (UnknownRows is not null)
+            {
+                tags.Add(names.WholeTable(table));
+                return;
+            }
 
-            List<string> tags = [names.AnyRow(table)];
-            tags.AddRange(_rows.Where(row => RowKey.IdentifiesRow(row.Table)).Select(row => names.Row(table, row.Key)));
-            tags.AddRange(_rows
-                .Where(row => row.Table.PrimaryKey!.Columns.Count > 1)
-                .SelectMany(row => RowKey.Split(row.Table, row.Key))
-                .Select(part => names.Value(table, part.Column.Name, part.Value)));
-            tags.AddRange(LacksValues
-                ? [names.AnyValue(table)]
-                : _values.Select(each => names.Value(table, each.Column, each.Value)));
-            return tags;
+            foreach ((ITable mapped, string key) in _rows)
+            {
+                if (RowKey.IdentifiesRow(mapped)) tags.Add(names.Row(table, key));
+                if (mapped.PrimaryKey!.Columns.Count == 1) continue;
+                foreach ((IColumn column, string part) in RowKey.Split(mapped, key))
+                {
+                    tags.Add(names.Value(table, column.Name, part));
+                }
+            }
+
+            if (LacksValues)
+            {
+                tags.Add(names.AnyValue(table));
+                return;
+            }
+
+            foreach ((string column, string value) in _values) tags.Add(names.Value(table, column, value));
+        }
+
+        public ulong HashTags(DatabaseTags names, string table)
+        {
+            HashSet<string> tags = new(StringComparer.Ordinal);
+            AddTags(tags, names, table);
+            return tags.Aggregate(0UL, (sum, tag) => unchecked(sum + StableHash.OfName(tag)));
         }
     }
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore.Metadata;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
@@ -11,22 +12,27 @@ internal static class RowKey
 {
     private const char Separator = ',';
 
+    private static readonly ConditionalWeakTable<ITable, IColumn[]> KeyColumns = [];
+
     /// <summary>Returns the primary key's columns that a key's text contains, in the order of their values.</summary>
-    public static IColumn[] GetColumns(ITable table) =>
+    public static IColumn[] GetColumns(ITable table) => KeyColumns.GetValue(table, static table =>
     [
         .. (table.PrimaryKey?.Columns ?? []).Where(TagValue.MayQualify)
             .OrderBy(column => column.Name, StringComparer.OrdinalIgnoreCase),
-    ];
+    ]);
 
     /// <summary>Returns whether the text of a table's key contains all columns of the primary key.</summary>
-    public static bool IdentifiesRow(ITable table) => table.PrimaryKey?.Columns.All(TagValue.MayQualify) is true;
+    public static bool IdentifiesRow(ITable table) => table.PrimaryKey?.Columns.Count == GetColumns(table).Length;
 
     /// <summary>Returns the text of a row's primary key, or null if it is unknown or empty.</summary>
     /// <param name="table">The row's table.</param>
     /// <param name="getValue">Returns a key column's <see cref="TagValue"/>, or null if it is unknown.</param>
     public static string? TryFormat(ITable table, Func<IColumn, string?> getValue)
     {
-        string?[] parts = Array.ConvertAll(GetColumns(table), column => getValue(column));
+        IColumn[] columns = GetColumns(table);
+        if (columns is [var single]) return getValue(single);
+
+        string?[] parts = [.. columns.Select(getValue)];
         return parts.Length == 0 || parts.Contains(null) ? null : Join(parts!);
     }
 
