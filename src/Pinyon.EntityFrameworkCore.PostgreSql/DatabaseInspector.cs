@@ -106,9 +106,10 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
         FROM pg_publication p WHERE pubname = $1
         """;
 
-    private const string PositionsQuery = """
-        SELECT ARRAY[restart_lsn - '0/0', pg_current_wal_flush_lsn() - '0/0']
-        FROM pg_replication_slots WHERE slot_name = $1
+    private const string StateQuery = $"""
+        SELECT ({ServerProblemQuery}), pg_current_snapshot()::text,
+            (SELECT ARRAY[restart_lsn - '0/0', pg_current_wal_flush_lsn() - '0/0']
+                FROM pg_replication_slots WHERE slot_name = $2)
         """;
 
     private const string RunningTransactionsQuery = """
@@ -137,8 +138,14 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
         }
 
         settings.Remove("Target Session Attributes");
+        string primary = settings.ConnectionString;
+
+        // Planning the queries of the catalog costs far more than running them.
+        settings.MaxAutoPrepare = 8;
+        settings.AutoPrepareMinUsages = 2;
+        settings.Options += " -c plan_cache_mode=force_generic_plan -c jit=off";
         _source = NpgsqlDataSource.Create(settings);
-        return settings.ConnectionString;
+        return primary;
     }
 
     /// <summary>Returns the text by which accounting identifies the database.</summary>
@@ -149,9 +156,15 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
     public Task<string?> GetReplicationGrantAsync(CancellationToken token) =>
         QueryAsync<string>(ReplicationGrantQuery, [], token);
 
-    /// <summary>Returns a sentence with the fix for a setting that prevents listening, or null.</summary>
-    public Task<string?> FindServerProblemAsync(CancellationToken token) =>
-        QueryAsync<string>(ServerProblemQuery, [Publication], token);
+    /// <summary>Returns the state of the server, and of a slot that need not exist.</summary>
+    public async Task<ServerState> GetStateAsync(string slot, CancellationToken token)
+    {
+        await using NpgsqlCommand command = CreateCommand(StateQuery, [Publication, slot]);
+        await using NpgsqlDataReader row = await command.ExecuteReaderAsync(token);
+        await row.ReadAsync(token);
+        decimal[] positions = row.GetValue(2) as decimal[] ?? [0, 0];
+        return new ServerState(row.GetValue(0) as string, row.GetString(1), (ulong)positions[0], (ulong)positions[1]);
+    }
 
     /// <summary>Returns a sentence with the fix if the publication lacks rows of the model's tables, or null.</summary>
     public Task<string?> FindPublicationProblemAsync(CancellationToken token)
@@ -164,12 +177,6 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
     /// <summary>Returns a text that changes when the publication is altered, or null if it does not exist.</summary>
     public Task<string?> GetPublicationVersionAsync(CancellationToken token) =>
         QueryAsync<string>(PublicationVersionQuery, [Publication, database.MemberTables], token);
-
-    /// <summary>Returns the positions of the log that a slot retains, or zeros if the slot is gone.</summary>
-    public async Task<(ulong Start, ulong End)> GetRetainedLogAsync(string slot, CancellationToken token) =>
-        await QueryAsync<decimal[]>(PositionsQuery, [slot], token) is [var start, var end]
-            ? ((ulong)start, (ulong)end)
-            : default;
 
     /// <summary>Returns the IDs of the transactions that have written, and that queries cannot see yet.</summary>
     public async Task<uint[]> GetRunningTransactionsAsync(CancellationToken token) =>
@@ -192,8 +199,21 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
     private async Task<T?> QueryAsync<T>(string sql, object[] arguments, CancellationToken token)
         where T : class
     {
-        await using NpgsqlCommand command = _source!.CreateCommand(sql);
-        foreach (object argument in arguments) command.Parameters.AddWithValue(argument);
+        await using NpgsqlCommand command = CreateCommand(sql, arguments);
         return await command.ExecuteScalarAsync(token) as T;
     }
+
+    private NpgsqlCommand CreateCommand(string sql, object[] arguments)
+    {
+        NpgsqlCommand command = _source!.CreateCommand(sql);
+        foreach (object argument in arguments) command.Parameters.AddWithValue(argument);
+        return command;
+    }
 }
+
+/// <summary>The result of <see cref="DatabaseInspector.GetStateAsync"/>.</summary>
+/// <param name="Problem">A sentence with the fix for a setting that prevents listening, or null.</param>
+/// <param name="Snapshot">A text that changes whenever a write transaction of the server ends.</param>
+/// <param name="RetainedFrom">The position from which the slot retains the log, or 0 without a slot.</param>
+/// <param name="LogEnd">The end of the log, or 0 without a slot.</param>
+internal sealed record ServerState(string? Problem, string Snapshot, ulong RetainedFrom, ulong LogEnd);

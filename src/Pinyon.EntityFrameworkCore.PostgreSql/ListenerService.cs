@@ -4,12 +4,26 @@ using Microsoft.Extensions.Logging;
 using Pinyon.EntityFrameworkCore.Accounting;
 using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Tags;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.EntityFrameworkCore.PostgreSql;
 
 /// <summary>Runs a <see cref="LogFollower"/> while this instance holds the <see cref="ListenerLease"/>.</summary>
+/// <param name="database">The database.</param>
+/// <param name="node">The node that tells the waiting instances when the holder resigns.</param>
+/// <param name="group">The group that stores the lease.</param>
+/// <param name="invalidator">Removes the tags.</param>
+/// <param name="accounting">Is told which tables are followed, or is null if this instance does not account.</param>
+/// <param name="trustsReports">Whether a reported removal has reached all caches of this application.</param>
+/// <param name="logger">The logger.</param>
 internal sealed class ListenerService(
-    FollowedDatabase database, CacheGroup group, ChangeInvalidator invalidator, MonitorHost? accounting, ILogger logger)
+    FollowedDatabase database,
+    NodeApi node,
+    CacheGroup group,
+    ChangeInvalidator invalidator,
+    MonitorHost? accounting,
+    bool trustsReports,
+    ILogger logger)
     : BackgroundService, IHealthCheck
 {
     // A new slot sees only later commits. Its follower therefore invalidates the whole database, unless the previous
@@ -23,8 +37,16 @@ internal sealed class ListenerService(
 
     private const string StartProblem = "The listener is starting, which waits for running write transactions.";
 
-    /// <summary>The time between two renewals of the lease, and between two checks by a waiting instance.</summary>
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
+    /// <summary>Carries an empty message when a stopping holder of any lease resigns.</summary>
+    private static readonly CacheKey ResignationChannel = new("pinyon:listeners:1");
+
+    private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>The time between two checks of a healthy lease, unless it expires or its holder resigns.</summary>
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>The time between two checks of a lease that is free, unreadable, or has a problem.</summary>
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan HandoverPollInterval = TimeSpan.FromMilliseconds(50);
 
@@ -35,11 +57,12 @@ internal sealed class ListenerService(
         StableHash.OfName(string.Join(' ', database.Tables.Select(each => each.SchemaQualifiedName)));
 
     private string? _loggedProblem = StartProblem;
+    private volatile TaskCompletionSource _resignation = new();
 
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken = default)
     {
-        (ListenerStatus? holder, _) = await _lease.ReadAsync(cancellationToken);
+        ListenerStatus? holder = (await _lease.ReadAsync(cancellationToken)).Holder;
         if (holder is null) return HealthCheckResult.Degraded($"No instance follows the database {database.Name} yet.");
 
         Dictionary<string, object> data = new(StringComparer.Ordinal)
@@ -55,21 +78,36 @@ internal sealed class ListenerService(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        using IDisposable subscription = node.Channels.Subscribe(ResignationChannel, _ =>
+        {
+            _resignation.TrySetResult();
+            return Task.CompletedTask;
+        });
         while (!stoppingToken.IsCancellationRequested)
         {
+            _resignation = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            TimeSpan pause = RetryInterval;
             try
             {
-                (ListenerStatus? holder, WriteCondition ifUnchanged) = await ReadLeaseAsync(stoppingToken);
+                long askedAt = accounting?.Clock.Now ?? 0;
+                (ListenerStatus? holder, WriteCondition ifUnchanged, TimeSpan remaining) =
+                    await _lease.ReadAsync(stoppingToken);
+                ConfirmTables(holder, askedAt);
                 if (holder is null or { IsResigning: true }) await TryListenAsync(holder, ifUnchanged, stoppingToken);
+                else if (holder.Problem is null) pause = GetPause(remaining);
             }
             catch (Exception exception) when (exception is CacheException or OperationCanceledException)
             {
                 // The node reports its own failures, and the next round tries again.
             }
 
-            await PauseAsync(PollInterval, stoppingToken);
+            await PauseAsync(pause, _resignation.Task, stoppingToken);
         }
     }
+
+    // The lease of a crashed holder is taken just after it has expired.
+    private static TimeSpan GetPause(TimeSpan remaining) =>
+        remaining < PollInterval ? remaining + HandoverPollInterval : PollInterval;
 
     private ListenerStatus GetStatus(LogFollower follower) =>
         new(follower.SlotName, follower.StartPosition, follower.LagBytes, follower.RetainedBytes, follower.Problem)
@@ -80,23 +118,24 @@ internal sealed class ListenerService(
 
     // Tables that a current holder follows need no counting. The holder's lag, the age of its status and the life of
     // this confirmation add up to at most 13 seconds.
-    private async Task<(ListenerStatus? Holder, WriteCondition IfUnchanged)> ReadLeaseAsync(CancellationToken token)
+    private void ConfirmTables(ListenerStatus? holder, long askedAt)
     {
-        long until = (accounting?.Clock.Now ?? 0) + DatabaseMonitor.ReadingLifetime;
-        (ListenerStatus? holder, WriteCondition ifUnchanged) = await _lease.ReadAsync(token);
-        if (holder is { CurrentDatabase: { } identity, Problem: null } && holder.TableChecksum == _tableChecksum)
-        {
-            accounting?.SetListened(this, new(CounterReader.GetDatabaseId(identity, database.Name), _tables, until));
-        }
+        if (holder is not { CurrentDatabase: { } identity, Problem: null }) return;
+        if (holder.TableChecksum != _tableChecksum) return;
 
-        return (holder, ifUnchanged);
+        ulong id = CounterReader.GetDatabaseId(identity, database.Name);
+        accounting?.SetListened(this, new ListenedTables(id, _tables, askedAt + DatabaseMonitor.ReadingLifetime)
+        {
+            Marker = LogFollower.GetMarker(holder.SlotName),
+        });
     }
 
     private async Task TryListenAsync(ListenerStatus? previous, WriteCondition ifUnchanged, CancellationToken stopping)
     {
         // 1. Take the lease.
         await using var inspector = new DatabaseInspector(database);
-        var follower = new LogFollower(database, inspector, invalidator, _time, logger);
+        MonitorHost? reporter = trustsReports ? accounting : null;
+        var follower = new LogFollower(database, inspector, invalidator, reporter, _time, logger);
         var overlap = Deadline.After(previous is null ? TimeSpan.Zero : HandoverTimeout, _time);
         if (!await _lease.TryWriteAsync(GetCurrentStatus(), ifUnchanged, stopping)) return;
 
@@ -109,9 +148,10 @@ internal sealed class ListenerService(
             // 2. Renew the lease until the follower fails, the application stops, or another instance has the lease.
             while (!following.IsCompleted && !stopping.IsCancellationRequested)
             {
+                bool hasCaughtUp = follower.HasCaughtUp;
                 if (await RenewAsync(GetCurrentStatus()) is not null) break;
-                if (follower.HasCaughtUp) LogState(follower.Problem);
-                await PauseAsync(follower.HasCaughtUp ? PollInterval : HandoverPollInterval, stopping);
+                if (hasCaughtUp) LogState(follower.Problem);
+                await PauseAsync(hasCaughtUp ? RenewalInterval : HandoverPollInterval, following, stopping);
             }
 
             // 3. Pass the lease on.
@@ -141,16 +181,16 @@ internal sealed class ListenerService(
     {
         try
         {
-            (ListenerStatus? holder, WriteCondition ifUnchanged) = await ReadLeaseAsync(CancellationToken.None);
-            if (holder is not null && holder.SlotName != status.SlotName) return holder;
-            await _lease.TryWriteAsync(status, ifUnchanged, CancellationToken.None);
+            long askedAt = accounting?.Clock.Now ?? 0;
+            ListenerStatus? holder = await _lease.RenewAsync(status, CancellationToken.None);
+            ConfirmTables(holder, askedAt);
+            return holder?.SlotName == status.SlotName ? null : holder;
         }
         catch (CacheException)
         {
             // Keep following, so that a brief outage of the cache leaves no gap.
+            return null;
         }
-
-        return null;
     }
 
     // The pause before resigning limits the attempts of the whole cluster, however many instances it has.
@@ -159,16 +199,17 @@ internal sealed class ListenerService(
         LogState(follower.Problem);
         ListenerStatus status = GetStatus(follower) with { StartPosition = 0 };
         await RenewAsync(status);
-        await PauseAsync(2 * PollInterval, stopping);
+        await PauseAsync(2 * RetryInterval, stopping);
         await RenewAsync(status with { IsResigning = true });
     }
 
     private async Task HandOverAsync(LogFollower follower)
     {
         var deadline = Deadline.After(HandoverTimeout, _time);
-        while (deadline.Remaining > TimeSpan.Zero)
+        for (bool isFirst = true; deadline.Remaining > TimeSpan.Zero; isFirst = false)
         {
             ListenerStatus? next = await RenewAsync(GetStatus(follower) with { IsResigning = true });
+            if (isFirst) node.Tasks.RunWithoutContext(AnnounceResignationAsync);
             if (next is { StartPosition: > 0 } && follower.HasInvalidatedUpTo(next.StartPosition))
             {
                 await _lease.ConfirmHandoverAsync(next.SlotName, follower.PublicationVersion, CancellationToken.None);
@@ -176,6 +217,18 @@ internal sealed class ListenerService(
             }
 
             await PauseAsync(HandoverPollInterval, CancellationToken.None);
+        }
+    }
+
+    private async Task AnnounceResignationAsync()
+    {
+        try
+        {
+            await node.Channels.PublishAsync(ResignationChannel, message: default, node.Tasks.Stopping);
+        }
+        catch (CacheException)
+        {
+            // An instance that misses the message finds the resignation at its next check.
         }
     }
 
@@ -193,6 +246,9 @@ internal sealed class ListenerService(
 
     private async Task PauseAsync(TimeSpan duration, CancellationToken endsEarly) =>
         await Task.Delay(duration, _time, endsEarly).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private async Task PauseAsync(TimeSpan duration, Task signal, CancellationToken endsEarly) =>
+        await signal.WaitAsync(duration, _time, endsEarly).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private void LogState(string? problem)
     {

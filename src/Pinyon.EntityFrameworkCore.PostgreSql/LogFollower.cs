@@ -4,6 +4,7 @@ using Npgsql;
 using Npgsql.Replication;
 using Npgsql.Replication.PgOutput;
 using Npgsql.Replication.PgOutput.Messages;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.PostgreSql;
@@ -16,12 +17,17 @@ internal sealed class LogFollower(
     FollowedDatabase database,
     DatabaseInspector inspector,
     ChangeInvalidator invalidator,
+    MonitorHost? reporter,
     TimeProvider time,
     ILogger logger)
 {
     // PostgreSQL logs a commit before other connections see it. With synchronous replication, that lasts until a
     // standby replies. If the tags were removed in between, a factory could cache the old rows again. Each decoded
     // transaction therefore waits in a queue until a new snapshot includes it.
+    //
+    // A save of this cluster removes its own tags, and then reports their hashes. A table is skipped if the log calls
+    // for the same tags, so a row that the save did not know of is never skipped. The log is faster than the report.
+    // A save that can have no such rows therefore logs this follower's marker, and only its transaction waits.
 
     /// <summary>The most transactions in the queue, and in one removal. Others wait in the server's log.</summary>
     public const int MaxQueuedTransactions = 1024;
@@ -33,6 +39,7 @@ internal sealed class LogFollower(
     private static readonly TimeSpan MonitorInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxHealthyLag = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan MaxCurrentLag = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan MaxReportWait = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(50);
 
@@ -58,6 +65,7 @@ internal sealed class LogFollower(
     private long _goalMeasuredAt;
     private long _reachedGoalMeasuredAt;
     private string? _identity;
+    private RecentReports? _reports;
 
     public string SlotName { get; } = $"pinyon_{Guid.NewGuid():N}";
 
@@ -87,6 +95,9 @@ internal sealed class LogFollower(
             ? _identity
             : null;
 
+    /// <summary>Returns the <see cref="ListenedTables.Marker"/> of the follower that has a slot.</summary>
+    public static string GetMarker(string slotName) => $"pinyon:{StableHash.OfName(slotName):x16}";
+
     /// <summary>Returns whether the tags of all commits up to <paramref name="position"/> have been removed.</summary>
     public bool HasInvalidatedUpTo(ulong position) =>
         HasCaughtUp && _missedTransactions.Length == 0 && UpdateInvalidatedPosition() >= position;
@@ -107,9 +118,12 @@ internal sealed class LogFollower(
         {
             // 1. Check the setup, and create the slot.
             string primary = await inspector.SelectPrimaryAsync(token);
-            PublicationVersion = await CheckSetupAsync(token);
+            await CheckServerAsync(token);
+            PublicationVersion = await GetPublicationVersionAsync(token);
             _replicationGrant = await inspector.GetReplicationGrantAsync(token);
             _identity = await inspector.GetIdentityAsync(token);
+            _reports = new RecentReports(CounterReader.GetDatabaseId(_identity!, database.Name));
+            reporter?.Reported += _reports.Add;
             await using var connection = new LogicalReplicationConnection(primary);
             _connection = connection;
             connection.WalReceiverStatusInterval = MonitorInterval;
@@ -133,6 +147,10 @@ internal sealed class LogFollower(
         {
             Problem = Explain(exception);
         }
+        finally
+        {
+            if (_reports is not null) reporter?.Reported -= _reports.Add;
+        }
     }
 
     private string Explain(Exception exception) => exception switch
@@ -149,13 +167,15 @@ internal sealed class LogFollower(
             + "the context uses a data source or a connection pooler.",
     };
 
-    // Returns the version of the publication.
-    private async Task<string> CheckSetupAsync(CancellationToken token)
+    private async Task<ServerState> CheckServerAsync(CancellationToken token)
     {
-        if (await inspector.FindServerProblemAsync(token) is { } problem) throw new ListenerException(problem);
-        return await inspector.GetPublicationVersionAsync(token)
-            ?? throw new ListenerException(await inspector.FindPublicationProblemAsync(token) ?? PublicationProblem);
+        ServerState state = await inspector.GetStateAsync(SlotName, token);
+        return state.Problem is { } problem ? throw new ListenerException(problem) : state;
     }
+
+    private async Task<string> GetPublicationVersionAsync(CancellationToken token) =>
+        await inspector.GetPublicationVersionAsync(token)
+        ?? throw new ListenerException(await inspector.FindPublicationProblemAsync(token) ?? PublicationProblem);
 
     private async Task<PgOutputReplicationSlot> CreateSlotAsync(CancellationToken token)
     {
@@ -176,10 +196,14 @@ internal sealed class LogFollower(
 
     private async Task ReceiveAsync(PgOutputReplicationSlot slot, CancellationToken token)
     {
-        var options = new PgOutputReplicationOptions(database.Options.Publication, PgOutputProtocolVersion.V1);
+        bool hasMarkers = reporter is not null && _connection!.PostgreSqlVersion.Major >= CounterReader.MinVersion;
+        var options = new PgOutputReplicationOptions(
+            database.Options.Publication, PgOutputProtocolVersion.V1, messages: hasMarkers ? true : null);
+        string marker = GetMarker(SlotName);
         var decoder = new ChangeDecoder(database.Tables, database.MemberTables);
         var changes = new ChangeSet(database.Name);
         uint transactionId = 0;
+        TimeSpan reportWait = TimeSpan.Zero;
         await foreach (PgOutputReplicationMessage message in _connection!.StartReplication(slot, options, token))
         {
             switch (message)
@@ -187,9 +211,14 @@ internal sealed class LogFollower(
                 case BeginMessage begin:
                     Interlocked.Increment(ref _unfinishedCount);
                     transactionId = begin.TransactionXid;
+                    reportWait = TimeSpan.Zero;
+                    break;
+                case LogicalDecodingMessage custom:
+                    if (custom.Prefix == marker) reportWait = MaxReportWait;
                     break;
                 case CommitMessage end:
-                    var commit = new Commit(changes, transactionId, (ulong)end.TransactionEndLsn);
+                    var commit = new Commit(
+                        changes, transactionId, (ulong)end.TransactionEndLsn, Deadline.After(reportWait, time));
                     await _commits.Writer.WriteAsync(commit, token);
                     changes = new ChangeSet(database.Name);
                     break;
@@ -213,7 +242,17 @@ internal sealed class LogFollower(
                 pending.Add(next);
             }
 
-            if (await TryInvalidateVisibleAsync(pending, token))
+            SkipReported(pending);
+            bool isFull = pending.Count == MaxQueuedTransactions;
+            List<Commit> due = pending.FindAll(commit => isFull || commit.Due.Remaining == TimeSpan.Zero);
+            if (due.Count == 0)
+            {
+                _isCacheFailing = false;
+                if (pending.Count > 0) await WaitForCommitAsync(pending[0].Due, token);
+                continue;
+            }
+
+            if (await TryInvalidateVisibleAsync(due, pending, token))
             {
                 delay = MinRetryDelay;
                 continue;
@@ -224,11 +263,24 @@ internal sealed class LogFollower(
         }
     }
 
-    // Removes the tags of the commits that queries can see, and takes those commits from the list.
-    private async Task<bool> TryInvalidateVisibleAsync(List<Commit> pending, CancellationToken token)
+    private ValueTask<bool> WaitForCommitAsync(Deadline deadline, CancellationToken token) =>
+        _commits.Reader.WaitToReadAsync(token).AsTask().CompletesWithinAsync(deadline.Remaining, time, token);
+
+    private void SkipReported(List<Commit> pending)
+    {
+        foreach (Commit commit in pending)
+        {
+            if (_reports!.Take(commit.TransactionId) is { } report) commit.Changes.ExceptWith(report.HasRemoved);
+        }
+
+        Finish(pending, commit => commit.Changes.IsEmpty);
+    }
+
+    // Removes the tags of the due commits that queries can see, and takes those commits from the pending ones.
+    private async Task<bool> TryInvalidateVisibleAsync(List<Commit> due, List<Commit> pending, CancellationToken token)
     {
         Func<uint, bool> isVisible = await inspector.GetVisibilityAsync(token);
-        HashSet<Commit> visible = [.. pending.Where(commit => isVisible(commit.TransactionId))];
+        HashSet<Commit> visible = [.. due.Where(commit => isVisible(commit.TransactionId))];
         if (visible.Count == 0) return false;
 
         var changes = new ChangeSet(database.Name);
@@ -236,17 +288,22 @@ internal sealed class LogFollower(
 
         // If this instance made a commit, it is removing the same tags right now. A removal that waited for that one
         // would discard the entries that are loaded just after the commit returns.
-        if (!changes.IsEmpty) invalidator.AllowOverlap();
+        invalidator.AllowOverlap();
         _isCacheFailing = !await invalidator.InvalidateAsync(changes).WaitAsync(token);
         if (_isCacheFailing) return false;
 
-        foreach (Commit commit in pending.TakeWhile(visible.Contains))
+        Finish(pending, visible.Contains);
+        return true;
+    }
+
+    private void Finish(List<Commit> pending, Predicate<Commit> isFinished)
+    {
+        foreach (Commit commit in pending.TakeWhile(isFinished.Invoke))
         {
             Atomic.Raise(ref _invalidatedPosition, commit.Position);
         }
 
-        Interlocked.Add(ref _unfinishedCount, -pending.RemoveAll(visible.Contains));
-        return true;
+        Interlocked.Add(ref _unfinishedCount, -pending.RemoveAll(isFinished));
     }
 
     private ulong UpdateInvalidatedPosition()
@@ -261,16 +318,27 @@ internal sealed class LogFollower(
     private async Task MonitorAsync(Func<CancellationToken, Task<bool>> waitForHandover, CancellationToken token)
     {
         bool hasGap = !await waitForHandover(token);
+        string? checkedSnapshot = null;
+        string? publicationProblem = null;
         while (true)
         {
-            string? lagProblem = await CheckLagAsync(token);
+            // A temporary slot is never resumed, so the server need not retain any log that it has sent.
+            _connection!.SetReplicationStatus(_connection.LastReceivedLsn);
+            long measuredAt = time.GetTimestamp();
+            ServerState state = await CheckServerAsync(token);
+            string? lagProblem = CheckLag(state.RetainedFrom, state.LogEnd, measuredAt);
 
-            // Changes to a table were missed while it was not published.
-            string? publicationProblem = await inspector.FindPublicationProblemAsync(token);
-            string version = await CheckSetupAsync(token);
-            if (hasGap || version != PublicationVersion) await InvalidateGapAsync(token);
-            hasGap = false;
-            PublicationVersion = version;
+            // The catalog is unchanged unless a transaction has ended.
+            if (state.Snapshot != checkedSnapshot)
+            {
+                // Changes to a table were missed while it was not published.
+                publicationProblem = await inspector.FindPublicationProblemAsync(token);
+                string version = await GetPublicationVersionAsync(token);
+                if (hasGap || version != PublicationVersion) await InvalidateGapAsync(token);
+                hasGap = false;
+                PublicationVersion = version;
+                checkedSnapshot = state.Snapshot;
+            }
 
             await InvalidateMissedTransactionsAsync(token);
             Problem = lagProblem ?? publicationProblem;
@@ -280,12 +348,8 @@ internal sealed class LogFollower(
     }
 
     // Returns a problem if this follower is far behind, and throws if the slot retains too much log.
-    private async Task<string?> CheckLagAsync(CancellationToken token)
+    private string? CheckLag(ulong start, ulong end, long measuredAt)
     {
-        // A temporary slot is never resumed, so the server need not retain any log that it has sent.
-        _connection!.SetReplicationStatus(_connection.LastReceivedLsn);
-        long measuredAt = time.GetTimestamp();
-        (ulong start, ulong end) = await inspector.GetRetainedLogAsync(SlotName, token);
         ulong position = UpdateInvalidatedPosition();
         LagBytes = Math.Max(0, (long)(end - position));
         RetainedBytes = (long)(end - start);
@@ -332,7 +396,8 @@ internal sealed class LogFollower(
         ListenerLog.InvalidatedDatabase(logger, database.Name);
     }
 
-    private sealed record Commit(ChangeSet Changes, uint TransactionId, ulong Position);
+    /// <summary>A decoded transaction, whose tags are removed from the time <c>Due</c> on.</summary>
+    private sealed record Commit(ChangeSet Changes, uint TransactionId, ulong Position, Deadline Due);
 
     /// <summary>A failure whose message already tells the operator what to do.</summary>
     private sealed class ListenerException(string message) : Exception(message);

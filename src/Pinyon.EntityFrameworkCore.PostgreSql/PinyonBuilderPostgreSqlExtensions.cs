@@ -61,9 +61,11 @@ public static class PinyonBuilderPostgreSqlExtensions
             FollowedDatabase.Describe<TContext>(provider, options) is { } database
                 ? new ListenerService(
                     database,
+                    leases.GetNode(provider).Api,
                     leases.GetGroup(provider),
                     provider.GetRequiredService<ChangeInvalidator>(),
                     provider.GetRequiredService<TableAccountant>().Host,
+                    trustsReports: HasOneCluster(provider),
                     provider.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.PostgreSql"))
                 : new IdleListener());
         services.AddSingleton(GetListener);
@@ -83,6 +85,12 @@ public static class PinyonBuilderPostgreSqlExtensions
         IHostedService GetListener(IServiceProvider provider) =>
             provider.GetRequiredKeyedService<IHostedService>(options);
     }
+
+    // A report speaks only for the cluster through which it arrives. Each node has its own clock.
+    private static bool HasOneCluster(IServiceProvider services) =>
+        services.GetRequiredService<TableAccountant>().Clock is { } clock
+        && services.GetServices<InvalidatedCluster>().Distinct().Count() == 1
+        && services.GetRequiredService<DependentCaches>().OwnGroups.All(group => group.Api.L2.EntryTime == clock);
 
     private static bool IsPlainIdentifier(string? name) =>
         !string.IsNullOrEmpty(name) && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c is '_');

@@ -15,10 +15,30 @@ public sealed class ListenerLeaseTests
             cluster.Freeze(owner);
             var lease = new ListenerLease(cluster.Nodes.Single(node => node != owner).GetGroup(), "lease");
             var status = new ListenerStatus("slot", StartPosition: 0, LagBytes: 0, RetainedBytes: 0, Problem: null);
-            (_, WriteCondition ifFree) = await lease.ReadAsync(CancellationToken.None);
+            WriteCondition ifFree = (await lease.ReadAsync(CancellationToken.None)).IfUnchanged;
 
             (await lease.TryWriteAsync(status, ifFree, CancellationToken.None)).ShouldBeTrue();
 
             (await lease.ReadAsync(CancellationToken.None)).Holder.ShouldBe(status);
+        });
+
+    [Fact]
+    public void A_renewal_keeps_the_lease_until_another_instance_has_taken_it() => VirtualCluster.Run(
+        nodes: 2,
+        _ => { },
+        async cluster =>
+        {
+            ListenerLease[] leases = [.. cluster.Nodes.Select(node => new ListenerLease(node.GetGroup(), "lease"))];
+            var first = new ListenerStatus("first", StartPosition: 0, LagBytes: 0, RetainedBytes: 0, Problem: null);
+            ListenerStatus resigning = first with { IsResigning = true };
+            ListenerStatus second = first with { SlotName = "second" };
+            (await leases[0].RenewAsync(first, CancellationToken.None)).ShouldBe(first);
+            (await leases[0].RenewAsync(resigning, CancellationToken.None)).ShouldBe(resigning);
+
+            LeaseState seen = await leases[1].ReadAsync(CancellationToken.None);
+            (await leases[1].TryWriteAsync(second, seen.IfUnchanged, CancellationToken.None)).ShouldBeTrue();
+
+            seen.Holder.ShouldBe(resigning);
+            (await leases[0].RenewAsync(resigning, CancellationToken.None)).ShouldBe(second);
         });
 }

@@ -1,3 +1,4 @@
+using Dapper;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Npgsql;
@@ -113,6 +114,72 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
 
         Task<int> CountAsync(int id) =>
             shop.ReadAsync($"keywords:{id}", db => db.Keywords.Count(k => k.ProductId == id && k.Name != "hidden"));
+    }
+
+    [Fact]
+    public async Task The_listener_skips_a_reported_save_but_not_one_whose_report_never_comes()
+    {
+        await using Shop shop = await StartListeningAsync();
+        int number = 0;
+
+        // On a busy machine, a report can come too late.
+        await Wait.UntilAsync(async () =>
+        {
+            string marker = await WaitForMarkerAsync(shop);
+            int removedTags = shop.RemovedTags;
+            await using ShopContext db = shop.Open();
+            db.Attach(new Category { Id = 1 }).Entity.Rank = ++number;
+            await db.SaveChangesAsync();
+            await ReadColorAsync();
+
+            await ExecuteAsync(shop, $"""
+                SELECT pg_logical_emit_message(true, '{marker}', '');
+                UPDATE "Labels" SET "Color" = {number} WHERE "Id" = '{Label.IdOf(1)}'
+                """);
+
+            // Each change has the tags of any table, any row, its row and its value.
+            await Wait.UntilAsync(async () => await ReadColorAsync() == number && shop.RemovedTags >= removedTags + 8);
+            return shop.RemovedTags == removedTags + 8;
+        });
+
+        Task<int> ReadColorAsync() => shop.ReadAsync("color", db => db.Labels.Find(Label.IdOf(1))!.Color);
+    }
+
+    [Theory]
+    [InlineData("trigger")]
+    [InlineData("deferred trigger")]
+    [InlineData("new trigger")]
+    [InlineData("Dapper instead of the saved row")]
+    public async Task The_listener_removes_the_rows_that_a_reported_save_did_not_know_of(string cause)
+    {
+        await using Shop shop = await StartListeningAsync();
+        await WaitForMarkerAsync(shop);
+        string kind = cause is "deferred trigger" ? "DEFERRED" : "IMMEDIATE";
+        if (cause.EndsWith("trigger", StringComparison.Ordinal))
+        {
+            await ExecuteAsync(shop, $"""
+                CREATE FUNCTION reprice() RETURNS trigger LANGUAGE plpgsql
+                AS $$BEGIN {SetPrice(1, 7)}; RETURN NULL; END$$;
+                CREATE CONSTRAINT TRIGGER reprice AFTER UPDATE ON "Products" INITIALLY {kind}
+                FOR EACH ROW WHEN (NEW."Id" = 2) EXECUTE FUNCTION reprice()
+                """);
+        }
+
+        if (cause is not "new trigger") await shop.ReadCountersAsync();
+        await WaitForPricesAsync(shop, 0);
+        await using ShopContext db = shop.Open();
+        bool isReplaced = cause.StartsWith("Dapper", StringComparison.Ordinal);
+        if (isReplaced) await (await db.Database.BeginTransactionAsync()).CreateSavepointAsync("start");
+
+        Workload.Changes["update by key"](db, 2, 5);
+        if (isReplaced)
+        {
+            await db.Database.CurrentTransaction!.RollbackToSavepointAsync("start");
+            await db.Database.GetDbConnection().ExecuteAsync(SetPrice(1, 7));
+            await db.Database.CommitTransactionAsync();
+        }
+
+        await WaitForPricesAsync(shop, 7);
     }
 
     [Fact]
@@ -469,6 +536,12 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
             string change = ListWorkload.CreateSql(random);
             await RunPsqlAsync(shop, change);
 
+            // The listener skips this instance's own saves, which are mixed with the changes that it must not skip.
+            await using ShopContext db = shop.Open();
+            string own = ListWorkload.Changes.Keys.ElementAt(random.Next(ListWorkload.Changes.Count));
+            ListWorkload.Changes[own](db, random.Next(1, 4), random.Next(1, 1000));
+            await db.SaveChangesAsync();
+
             // The listener may remove the first marker's tags together with those of the change.
             foreach (int marker in new[] { step, -step })
             {
@@ -476,8 +549,15 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
                 await WaitForPricesAsync(shop, marker);
             }
 
-            await ListWorkload.ShouldBeFreshAsync(shop, change);
+            await ListWorkload.ShouldBeFreshAsync(shop, $"{change}, and {own}");
         }
+    }
+
+    private static async Task<string> WaitForMarkerAsync(Shop shop)
+    {
+        string[] markers = [];
+        await Wait.UntilAsync(() => (markers = shop.GetMonitor().FindListenerMarkers()).Length > 0);
+        return markers.Single();
     }
 
     private static async Task StopListenerAsync(Shop shop)
