@@ -123,7 +123,7 @@ internal sealed class LogFollower(
             _replicationGrant = await inspector.GetReplicationGrantAsync(token);
             _identity = await inspector.GetIdentityAsync(token);
             _reports = new RecentReports(CounterReader.GetDatabaseId(_identity!, database.Name));
-            reporter?.Reported += _reports.Add;
+            reporter?.AddReportHandler(_reports.Add);
             await using var connection = new LogicalReplicationConnection(primary);
             _connection = connection;
             connection.WalReceiverStatusInterval = MonitorInterval;
@@ -149,7 +149,7 @@ internal sealed class LogFollower(
         }
         finally
         {
-            if (_reports is not null) reporter?.Reported -= _reports.Add;
+            if (_reports is not null) reporter?.RemoveReportHandler(_reports.Add);
         }
     }
 

@@ -3,6 +3,7 @@ using Pinyon.EntityFrameworkCore.Entities;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
+[Collection(typeof(RunsAlone))]
 public sealed class EntityFinderTests
 {
     private readonly EntityFinder _finder = new(FrozenSet.Create(typeof(Brand), typeof(Offer)));
@@ -13,10 +14,10 @@ public sealed class EntityFinderTests
         List<Order> orders = [.. Enumerable.Range(0, 1000).Select(_ => new Order(new Part(), [new(), new()]))];
         _finder.Find(orders).ShouldBeEmpty();
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         _ = _finder.Find(orders);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(1000);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(1000);
     }
 
     [Fact]

@@ -41,7 +41,7 @@ internal static class ListWorkload
         ["any match of each parent"] = (db, id) => Show(db.Brands.OrderBy(b => b.Id).Select(b => new
         {
             b.Id,
-            Offer = db.Offers.FirstOrDefault(o => o.Id + 1 == b.Id + id && o.Cents > 300),
+            Offer = db.Offers.FirstOrDefault(o => o.Id == b.Id && o.Cents > 200 * id),
         })),
         ["any match beyond each parent"] = (db, id) => db.Database.IsNpgsql()
             ? Show(db.Brands.OrderBy(b => b.Id).Select(b => new

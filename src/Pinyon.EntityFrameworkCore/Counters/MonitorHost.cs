@@ -17,9 +17,7 @@ internal sealed record MonitorHost(
 {
     private ImmutableDictionary<object, ListenedTables> _listened = ImmutableDictionary<object, ListenedTables>.Empty;
     private TaskCompletionSource _progress = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    /// <summary>Occurs for the report of each commit in the cluster, on the thread that has received it.</summary>
-    public event Action<CommitReport>? Reported;
+    private ImmutableList<Action<CommitReport>> _reportHandlers = [];
 
     /// <summary>The time in milliseconds on the clock of the ledgers.</summary>
     public long Now => Group.Api.L2.Time.Now;
@@ -37,7 +35,17 @@ internal sealed record MonitorHost(
     public void OnProgress() =>
         Interlocked.Exchange(ref _progress, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
-    public void OnReport(CommitReport report) => Reported?.Invoke(report);
+    /// <summary>Passes the report of each commit in the cluster to a handler, on the receiving thread.</summary>
+    public void AddReportHandler(Action<CommitReport> handler) =>
+        ImmutableInterlocked.Update(ref _reportHandlers, handlers => handlers.Add(handler));
+
+    public void RemoveReportHandler(Action<CommitReport> handler) =>
+        ImmutableInterlocked.Update(ref _reportHandlers, handlers => handlers.Remove(handler));
+
+    public void OnReport(CommitReport report)
+    {
+        foreach (Action<CommitReport> handler in _reportHandlers) handler(report);
+    }
 
     /// <summary>Replaces what is known about one listener.</summary>
     public void SetListened(object listener, ListenedTables tables) =>
