@@ -436,7 +436,7 @@ public sealed class BorrowedContextTests(PostgresServer postgres) : IClassFixtur
             }
             catch (Exception)
             {
-                await Task.Delay(TimeSpan.FromMilliseconds(300), CancellationToken.None);
+                await Task.Delay(TimeSpan.FromMilliseconds(300), TimeProvider.System, CancellationToken.None);
                 throw;
             }
         }

@@ -40,7 +40,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     public bool HasWritten(DbContext context) =>
         context.Database.CurrentTransaction is null && OpenTransactions.FindAmbient(context) is { } ambient
             ? _ambient.TryGetValue(ambient, out _)
-            : _explicit.TryGetValue(context.Database.GetDbConnection(), out _);
+            : _explicit.TryGetValue(context.GetOwnConnection(), out _);
 
     /// <summary>Closes a connection, and then reports its changes, if any, even if closing has failed.</summary>
     /// <remarks>In this order, a slow cache does not occupy the database's connection pool.</remarks>
@@ -153,7 +153,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         invalidator.InvalidateAsync(FindChangesInDoubt(eventData));
 
     private static DbConnection GetConnection(TransactionEventData eventData) =>
-        eventData.Context!.Database.GetDbConnection();
+        eventData.Context!.GetOwnConnection();
 
     /// <summary>Returns whether other sessions can have seen changes that were rolled back.</summary>
     /// <remarks>
@@ -223,7 +223,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
         FactoryScope.Dependencies?.Add(Dependency.Unshareable(
             "transaction", "The factory wrote in an open transaction, which may still be rolled back."));
-        DbConnection connection = context.Database.GetDbConnection();
+        DbConnection connection = context.GetOwnConnection();
         if (context.Database.CurrentTransaction is { } current)
         {
             RetainExplicit(connection, changes);

@@ -4,6 +4,7 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
+using Pinyon.EntityFrameworkCore.Drivers;
 
 namespace Pinyon.EntityFrameworkCore.Contexts;
 
@@ -21,6 +22,7 @@ internal sealed class GuardedDatabaseFacade(
         {
             ContextLease.BeginUnobserved(context);
             connections?.Expose();
+            UntracedConnections.OnAccess(inner.RelationalConnection);
             return inner.RelationalConnection;
         }
     }

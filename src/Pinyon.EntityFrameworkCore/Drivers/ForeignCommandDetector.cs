@@ -50,12 +50,21 @@ internal static class ForeignCommandDetector
 
     private static readonly Lazy<ActivityListener> Listener = new(Listen);
 
+    /// <summary>Whether a command that began now would count as a factory's foreign command.</summary>
+    public static bool IsWatching => Factory is not null;
+
     /// <summary>The factory that is sending a foreign command, or null.</summary>
     private static EntryDependencies? Factory =>
         FactoryScope.Dependencies is { } factory && factory != Suppressed.Value ? factory : null;
 
     /// <summary>Starts listening for the rest of the process's life.</summary>
     public static void Start() => _ = Listener.Value;
+
+    /// <summary>Records that the running factory can send commands to a database without a trace.</summary>
+    public static void AddUnseenCommands(string database)
+    {
+        if (Factory is { } factory) factory.Add(Describe(factory, database, sql: "", hasTimeParameter: false));
+    }
 
     /// <summary>Ignores the commands of the calling method until the result is disposed.</summary>
     public static Suppression Suppress()

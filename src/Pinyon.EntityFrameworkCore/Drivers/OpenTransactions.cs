@@ -42,7 +42,7 @@ internal static class OpenTransactions
         }
 
         return HasBegunAfter(context, DateTimeOffset.MinValue)
-            && Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)
+            && Starts.TryGetValue(context.GetOwnConnection(), out Start? start)
                 ? cause => start.AbortCause = cause
                 : null;
     }
@@ -71,7 +71,7 @@ internal static class OpenTransactions
     public static bool Contains(DbContext context) =>
         context.Database.CurrentTransaction is not null
         || FindAmbient(context) is not null
-        || ConnectionInspector.HasTransaction(context.Database.GetDbConnection());
+        || ConnectionInspector.HasTransaction(context.GetOwnConnection());
 
     /// <summary>Returns whether a PostgreSQL process with the given ID runs a transaction of EF Core.</summary>
     public static bool ContainsProcess(int id) =>
@@ -80,7 +80,7 @@ internal static class OpenTransactions
     /// <summary>Returns whether the transaction of a context is known to have begun after a system time.</summary>
     /// <remarks>That is never known of an ambient transaction, whose creation time is too coarse.</remarks>
     public static bool HasBegunAfter(DbContext context, DateTimeOffset time) =>
-        Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)
+        Starts.TryGetValue(context.GetOwnConnection(), out Start? start)
         && start.Id == context.Database.CurrentTransaction?.TransactionId
         && start.Time > time;
 

@@ -29,7 +29,7 @@ internal static class SideQuery
     {
         CallerContext.LeaveInAsyncMethod();
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
-        using DbCommand command = context.Database.GetDbConnection().CreateCommand();
+        using DbCommand command = context.GetOwnConnection().CreateCommand();
         if (context.Database.GetCommandTimeout() is { } seconds) command.CommandTimeout = seconds;
         IEnumerable<ResultHandler> handlers = prepare(command);
         using DbDataReader reader = isAsync

@@ -66,7 +66,7 @@ internal sealed class FactoryRead
             factory.Add(Dependency.None with { Notice = ReplacedGenerator });
         }
 
-        DbConnection connection = context.Database.GetDbConnection();
+        DbConnection connection = context.GetOwnConnection();
         _pending = factory.BeginRead(Assess(connection));
         if (factory.IsFirstUse(connection) && ConnectionInspector.HasOpenSqliteReader(connection))
         {
@@ -86,7 +86,7 @@ internal sealed class FactoryRead
         _sentSql = command.CommandText;
         _footprint = FootprintRecorder.Find(_generatedSql, _sentSql);
         _hasTimeParameter |= TimeParameterDetector.HasFraction(command.Parameters);
-        bool isRedirected = command.Connection != _context.Database.GetDbConnection();
+        bool isRedirected = command.Connection != _context.GetOwnConnection();
         if (!isRedirected) _reads = _reads with { Stamps = GetStamps(command.Connection!) };
         EntryDependencies.PendingRead expected = _pending;
         _pending = _factory.BeginRead(Assess(command.Connection!));
@@ -145,7 +145,7 @@ internal sealed class FactoryRead
     /// <exception cref="DbException">The query that examines the open transaction has failed.</exception>
     public async Task CompleteAsync(bool isAsync)
     {
-        DbConnection connection = _context.Database.GetDbConnection();
+        DbConnection connection = _context.GetOwnConnection();
         if (_isInTransaction && !await IsTransactionCleanAsync(connection, isAsync))
         {
             Abandon();

@@ -57,8 +57,8 @@ internal static class TransactionProof
             {
                 // Closing is the only other way to make a commit through ADO.NET throw.
                 abort(exception);
-                if (isAsync) await context.Database.GetDbConnection().CloseAsync();
-                else context.Database.GetDbConnection().Close();
+                if (isAsync) await context.GetOwnConnection().CloseAsync();
+                else context.GetOwnConnection().Close();
             }
 
             use?.OnCommitPrevented();

@@ -1,4 +1,3 @@
-using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
