@@ -68,6 +68,20 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         shop.GetNotices().ShouldBeEmpty();
     }
 
+    [Theory]
+    [InlineData("""ALTER TABLE "Offers" ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON "Offers" USING ("Shelf" = 2)""")]
+    [InlineData("""ALTER TABLE "Offers" DROP CONSTRAINT "PK_Offers" CASCADE""")]
+    public async Task A_save_does_not_read_its_rows_itself_if_that_could_scan_their_table(string setup)
+    {
+        await using Shop shop = await StartAsync($"""ALTER TABLE "Offers" ALTER "Id" RESTART 20; {setup}""");
+        int count = await CountExpensiveAsync(shop, shelf: 2);
+
+        string[] commands = await TraceAsync(() => SaveAsync(shop, "generated keys", round: 1));
+
+        commands.ShouldAllBe(sql => !sql.Contains("pinyon_keys"));
+        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBeGreaterThan(count);
+    }
+
     [Fact]
     public async Task Saves_of_different_rows_send_the_same_text()
     {

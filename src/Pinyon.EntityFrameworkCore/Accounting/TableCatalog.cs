@@ -171,7 +171,8 @@ internal sealed record Relation(uint Id, string Name, RelationKind Kind)
 /// <param name="Name">The name.</param>
 /// <param name="Type">The object ID of the type.</param>
 /// <param name="CanBeTag">Whether the column holds integers or GUIDs.</param>
-internal sealed record CatalogColumn(string Name, uint Type, bool CanBeTag);
+/// <param name="AvoidsScan">Whether the column leads the primary key of a table without row-level security.</param>
+internal sealed record CatalogColumn(string Name, uint Type, bool CanBeTag, bool AvoidsScan);
 
 internal enum RelationKind
 {

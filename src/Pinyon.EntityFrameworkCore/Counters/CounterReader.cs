@@ -85,7 +85,9 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         FROM own WHERE relkind <> 'c';
         {Relations}
         SELECT attrelid::int8, attname::text, atttypid::int8,
-            typoutput IN ('int2out'::regproc, 'int4out'::regproc, 'int8out'::regproc, 'uuid_out'::regproc)
+            typoutput IN ('int2out'::regproc, 'int4out'::regproc, 'int8out'::regproc, 'uuid_out'::regproc),
+            NOT relrowsecurity
+                AND EXISTS (SELECT FROM pg_index WHERE indrelid = own.oid AND indisprimary AND indkey[0] = attnum)
         FROM own JOIN pg_attribute ON attrelid = own.oid JOIN pg_type t ON t.oid = atttypid
         WHERE relkind = 'r' AND NOT relispartition AND attnum > 0 ORDER BY attnum;
         SELECT inhparent::int8, inhrelid::int8 FROM pg_inherits;
@@ -229,7 +231,8 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         await rows.NextResultAsync(token);
         while (await rows.ReadAsync(token))
         {
-            var column = new CatalogColumn(rows.GetString(1), (uint)rows.GetInt64(2), rows.GetBoolean(3));
+            var column =
+                new CatalogColumn(rows.GetString(1), (uint)rows.GetInt64(2), rows.GetBoolean(3), rows.GetBoolean(4));
             relations.GetValueOrDefault(rows.GetInt64(0))?.Columns.Add(column);
         }
 

@@ -37,8 +37,13 @@ internal sealed class ProbedTable
         bool hasAllColumns = table.Columns.Where(column => TagValue.MayQualify(column) && column.Name is not "xmin")
             .All(column => tagColumns.Contains(column.Name));
 
-        // A dollar sign in a name could end the text of the DO statement.
-        _isReadable = RowKey.IdentifiesRow(table) && hasAllColumns && !RowQuery.Contains('$', StringComparison.Ordinal);
+        // A scan of the table could exceed a timeout, which the DO statement does not catch.
+        bool isQuick = columns.Exists(column => column.AvoidsScan && keys.Any(key => key.Name == column.Name));
+
+        // A dollar sign in a name could end the text of the DO statement, and JSON would escape the other characters.
+        bool hasPlainNames = !RowQuery.Contains('$', StringComparison.Ordinal)
+            && !columns.Exists(column => column.Name.Any(each => each is '"' or '\\' or < ' '));
+        _isReadable = RowKey.IdentifiesRow(table) && hasAllColumns && isQuick && hasPlainNames;
     }
 
     public ITable Table { get; }
