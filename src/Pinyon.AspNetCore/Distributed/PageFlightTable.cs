@@ -18,14 +18,13 @@ internal sealed class PageFlightTable
     public long NextNumber() => Interlocked.Increment(ref _lastNumber);
 
     /// <summary>Waits for the request that renders a page, or makes <paramref name="request"/> that one.</summary>
-    public async ValueTask<PageFlightResult> JoinOrStartAsync(
-        string key, PageRequest request, CancellationToken cancellationToken)
+    public async ValueTask<PageFlightResult> JoinOrStartAsync(string key, PageRequest request)
     {
         if (request.Context is not { AllowLocking: true, AllowCacheStorage: true }) return PageFlightResult.Render;
 
         var own = new Flight(this, key, Volatile.Read(ref _lastNumber), request.Context.HttpContext.RequestAborted);
         Flight running = _flights.GetOrAdd(key, own);
-        if (running != own) return await running.WaitAsync(request.Number, cancellationToken);
+        if (running != own) return await running.WaitAsync(request.Number);
 
         request.Flight = own;
         request.Context.HttpContext.Response.RegisterForDispose(own);
@@ -47,10 +46,10 @@ internal sealed class PageFlightTable
 
         public bool HasWaiters => _hasWaiters;
 
-        public async Task<PageFlightResult> WaitAsync(long number, CancellationToken cancellationToken)
+        public async Task<PageFlightResult> WaitAsync(long number)
         {
             _hasWaiters = true;
-            PageFlightResult result = await _result.Task.WaitAsync(cancellationToken);
+            PageFlightResult result = await _result.Task;
             return number <= lastNumber ? result : result with { Page = null };
         }
 

@@ -33,7 +33,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
         // The middleware only reads the array, but any other caller may modify it.
         PageRequest? request = PageTrackingPolicy.CurrentRequest;
         return request?.TryRemoveMark(ref key) is true
-            ? await FindOrWaitAsync(key, request, cancellationToken)
+            ? await FindOrWaitAsync(key, request)
             : (await _reader.ReadAsync(key, request?.Freshness, cancellationToken))?.AsSpan().ToArray();
     }
 
@@ -44,7 +44,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
         ArgumentNullException.ThrowIfNull(destination);
         PageRequest? request = PageTrackingPolicy.CurrentRequest;
         byte[]? page = await (request?.TryRemoveMark(ref key) is true
-            ? FindOrWaitAsync(key, request, cancellationToken)
+            ? FindOrWaitAsync(key, request)
             : _reader.ReadAsync(key, request?.Freshness, cancellationToken));
         if (page is null) return false;
 
@@ -91,22 +91,22 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
 
     // Returns null if the request has to render the page. A failed lookup is thrown only then, so that the requests
     // still share their renderings while the cache is unavailable.
-    private async ValueTask<byte[]?> FindOrWaitAsync(
-        string key, PageRequest request, CancellationToken cancellationToken)
+    // An aborted request waits too, because the middleware would take its cancellation for a miss, and run the handler.
+    private async ValueTask<byte[]?> FindOrWaitAsync(string key, PageRequest request)
     {
         ExceptionDispatchInfo? failure = null;
         while (true)
         {
             try
             {
-                if (await _reader.ReadAsync(key, request.Freshness, cancellationToken) is { } page) return page;
+                if (await _reader.ReadAsync(key, request.Freshness, CancellationToken.None) is { } page) return page;
             }
             catch (CacheException exception)
             {
                 failure = ExceptionDispatchInfo.Capture(exception);
             }
 
-            PageFlightResult result = await Flights.JoinOrStartAsync(key, request, cancellationToken);
+            PageFlightResult result = await Flights.JoinOrStartAsync(key, request);
             if (result.Page is not null) return result.Page;
             if (!result.MustRender) continue;
 

@@ -95,6 +95,22 @@ public sealed class CombinedRequestTests
         });
 
     [Fact]
+    public void Requests_that_are_aborted_while_they_wait_do_not_run_the_handler() =>
+        VirtualCluster.Run(2, Add, async cluster =>
+        {
+            RequestDelegate app = Build(cluster, cluster.Nodes[0]);
+            Task<int> rendering = GetAsync(app);
+            await cluster.AdvanceAsync(RenderTime / 4);
+            using var abort = new CancellationTokenSource(RenderTime / 4, cluster.Time);
+
+            await Record.ExceptionAsync(
+                () => Task.WhenAll(Enumerable.Range(0, 10).Select(_ => GetAsync(app, abort.Token))));
+
+            (await rendering).ShouldBe(1);
+            _editions.ShouldBe(1);
+        });
+
+    [Fact]
     public void Requests_for_an_uncacheable_page_wait_for_only_one_other_rendering() =>
         VirtualCluster.Run(2, Add, async cluster =>
         {
