@@ -127,6 +127,23 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
+    public void A_lost_ping_that_waits_for_a_grace_period_does_not_delay_a_members_return() =>
+        VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
+        {
+            _connect = () => new LossyPeer(_time, _connection, lostFor: TimeSpan.FromSeconds(8));
+            MemberLink link = Make(Links.NodeAt(_time));
+            link.RecordStatus(new SlotStatus(RunId: 1));
+            _connection.OnReply(new PeerReply(5, 0, []));
+            _connection.OnFailure(new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()));
+
+            await Task.Delay(TimeSpan.FromSeconds(3), _time);
+
+            link.State.ShouldBe(LinkState.Open);
+            await Task.Delay(TimeSpan.FromSeconds(8), _time);
+            _opened.Count.ShouldBe(2, "the lost ping's timeout must not mark the member as down again");
+        });
+
+    [Fact]
     public void The_hello_carries_the_name_and_run_ID_and_clock_of_the_local_node()
     {
         NodeContext node = Links.NodeAt(_time);
@@ -153,6 +170,26 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         Member member = TestCluster.MemberNamed("b");
         GrantedReadLease granted = new ReadLeaseGrantor(node.Clock, node.Time).Add(member.Name);
         return new MemberLink(member, this, granted, new ReadLeaseCounters(), node, new(node), this);
+    }
+
+    /// <summary>A peer that loses its first call, and answers all others.</summary>
+    private sealed class LossyPeer(ManualTimeProvider time, IPeerObserver observer, TimeSpan lostFor) : IPeer
+    {
+        private int _calls;
+
+        public async ValueTask<PeerReply> SendAsync(
+            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        {
+            if (++_calls == 1)
+            {
+                await Task.Delay(lostFor, time, cancellationToken);
+                throw new PeerException(PeerFailure.TimedOut, "b did not answer in time");
+            }
+
+            var reply = new PeerReply(RingChecksum: 5, Clock: 0, []);
+            observer.OnReply(reply);
+            return reply;
+        }
     }
 
     /// <summary>A peer whose first calls time out, each after a delay.</summary>

@@ -69,7 +69,14 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
             interval = 2 * interval < MaxInterval ? 2 * interval : MaxInterval)
         {
             await Task.Delay(interval, time);
-            if (IsDown()) await ProbeAsync();
+            if (!IsDown()) return;
+
+            // On a busy node, a ping waits for a grace period. If it is lost, only another one can notice the return.
+            Task probe = ProbeAsync();
+            while (!await probe.CompletesWithinAsync(2 * PingTimeout, time, CancellationToken.None) && IsDown())
+            {
+                link.SendExtraPing();
+            }
         }
 
         bool IsDown() => link.State is LinkState.Down && !link.IsClosed && generation == Volatile.Read(ref _generation);

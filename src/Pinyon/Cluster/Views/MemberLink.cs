@@ -194,6 +194,10 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     /// <summary>Starts <see cref="ProbeAsync"/> in the background.</summary>
     public void StartProbe() => _node.Tasks.Observe(ProbeAsync());
 
+    /// <summary>Sends a ping beside the running one. Any reply opens the link.</summary>
+    public void SendExtraPing() => _node.Tasks.Observe(
+        TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout + _localState.Health.GracePeriod));
+
     /// <summary>Asks the member to start pinging other members. Does not throw.</summary>
     public Task RequestProbesAsync(IEnumerable<MemberLink> others)
     {
@@ -321,6 +325,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
             var ping = PeerRequest.CreatePing(_node.Clock.Now);
             long sentAt = time.GetTimestamp();
             bool wasRunning = false;
+            bool wasDown = State is LinkState.Down;
             SlotStatus? status = _status;
             TimeSpan wait = timeout + _localState.Health.GracePeriod;
             using ITimer halfway = time.CreateTimer(_ => OnHalfway(), null, wait / 2, Timeout.InfiniteTimeSpan);
@@ -342,6 +347,9 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
                 // Treat the member as reachable unless the ping could not be delivered or timed out. A timeout counts
                 // as a failure here, because a member answers pings immediately.
                 if (exception.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
+
+                // The member has replied to a later request.
+                if (wasDown && State is LinkState.Open && exception.Failure is PeerFailure.TimedOut) return true;
 
                 // Retry the ping if either timer was late by half of the timeout. In that case this process was paused,
                 // and the member may have replied in time.
