@@ -293,8 +293,8 @@ def render_dependencies(page, data):
                [ratio_row(field, *freshness.values(), field) for field in ("p50", "p99")])
     page.prose("""
         Next, one caller works outside any factory, in a single node with or without `AddEntityFrameworkCore`. A query
-        reads one row. A save updates one row, which tracking then reads back and removes from the cache. SQLite runs in
-        memory, which is the worst case for the ratio, and PostgreSQL has no added delay.""")
+        reads one row. A save updates one row, whose new values tracking reads, and whose tags it removes. SQLite runs
+        in memory, which is the worst case for the ratio, and PostgreSQL has no added delay.""")
     page.table(["Time", dependencies.TRACKED, dependencies.UNTRACKED, "Ratio", "Allocated with", "Allocated without"], [
         [*ratio_row(case, *subjects.values(), "time"), *map(size, medians(subjects, "allocated").values())]
         for case, subjects in overhead.items()])
