@@ -77,8 +77,9 @@ internal static partial class NodeLog
     public static partial void ServerForwarded(ILogger logger, string member, HostPort address, HostPort forward);
 
     [LoggerMessage(67, LogLevel.Warning,
-        "This client cannot use the server {Member} at {Address}: it {Reason}. If the server is behind NAT or in a "
-        + "container, add a forwarded port for it to Servers, or set its --advertise to a reachable address.")]
+        "This client cannot use the server {Member} at {Address}: it {Reason}. Check that the server is running. If "
+        + "it is behind NAT or in a container, add a forwarded port for it to Servers, or set its --advertise to a "
+        + "reachable address.")]
     public static partial void ServerDown(ILogger logger, string member, string address, string reason);
 
     [LoggerMessage(66, LogLevel.Warning,

@@ -136,8 +136,9 @@ internal sealed class NodeHealth(
             if (node.IsClient)
             {
                 message = $"This client cannot reach {count} of its servers, and its log says why. Requests for their "
-                    + "keys fail as long as the other servers reach them. Behind NAT or in containers, each server "
-                    + "needs its own forwarded port in Servers, or a reachable --advertise address.";
+                    + "keys fail as long as the other servers reach them. Check that they are running. Behind NAT or "
+                    + "in containers, each server needs its own forwarded port in Servers, or a reachable --advertise "
+                    + "address.";
             }
 
             yield return new(HealthProblem.UnreachableMembers, message);
