@@ -1,4 +1,3 @@
-using System.IO.Pipelines;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -94,7 +93,7 @@ internal sealed class ApplicationWorkloads(IServiceProvider services, IDistribut
 
     private async Task<Workload> CreateOutputHitsAsync(string name)
     {
-        var store = (IOutputCacheBufferStore)services.GetRequiredService<IOutputCacheStore>();
+        var store = services.GetRequiredService<IOutputCacheStore>();
 
         // Pinyon's store changes the keys, so a remote key is recognized by a read that does not complete at once.
         string[] keys =
@@ -106,8 +105,10 @@ internal sealed class ApplicationWorkloads(IServiceProvider services, IDistribut
         ];
         byte[] page = Encoding.UTF8.GetBytes(Page);
         await ForEachAsync(keys, key => store.SetAsync(key, page, tags: null, TimeSpan.FromHours(1), default).AsTask());
-        var response = PipeWriter.Create(Stream.Null);
-        return Workload.Create(keys, key => store.TryGetAsync(key, response, default));
+        await ForEachAsync(keys, key => store.GetAsync(key, default).AsTask());
+
+        // The middleware calls this method. Outside of it, Pinyon's store copies the page, as writing a response would.
+        return Workload.Create(keys, key => store.GetAsync(key, default));
     }
 
     private async Task<Workload> CreateSessionRequestsAsync(string name, bool writes)

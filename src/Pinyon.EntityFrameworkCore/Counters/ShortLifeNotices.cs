@@ -32,7 +32,7 @@ internal static class ShortLifeNotices
         "foreign_writes",
         "Rows keep changing outside this cluster's EF Core saves, or behind a view that the model maps as a table. To "
         + "keep more hits, call AddPostgreSqlListener, or give the other writer AddEntityFrameworkCore and the same "
-        + "ClusterName.");
+        + "ClusterName. After an instance was stopped or paused, its missing reports can cause this for a minute.");
 
     public static DependencyNotice Unreadable(string reason) => Create(
         "unreadable_counters",
