@@ -27,7 +27,7 @@ public sealed partial class NameTests
         "go_package",
 
         // The stores of .NET
-        "IBufferDistributedCache", "IDistributedCache",
+        "IBufferDistributedCache", "IDistributedCache", "IOutputCacheStore",
         "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
         "HybridCacheEntryContext", "DistributedCacheServiceKey", "IncludeFields", "Dictionary", "ArgumentException",
         "TimeoutException", "Degraded", "appsettings.Production.json", "DisableCompression", "IReadOnlyList",
@@ -37,7 +37,8 @@ public sealed partial class NameTests
         "ExecuteDelete", "ExecuteUpdate", "ExecuteSql", "AsNoTracking", "IDbContextFactory", "UseTransaction",
         "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
         "IQuerySqlGeneratorFactory", "SetLocking", "PooledDbContextFactory", "FromSql", "GetDbConnection",
-        "IRelationalConnectionDiagnosticsLogger",
+        "IRelationalConnectionDiagnosticsLogger", "Npgsql.EntityFrameworkCore.PostgreSQL", "UseNpgsql",
+        "FirstOrDefault", "OrderBy",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
         // The environment's proxy settings
