@@ -91,12 +91,16 @@ public sealed class MetricsTests
         var time = new VirtualFakeTime();
         await using var web = new WebNode(pinyon => pinyon.Services.AddSingleton<TimeProvider>(time));
         await web.StartAsync();
-        RequestDelegate scrape = web.App.Services.GetRequiredService<EndpointDataSource>().Endpoints
-            .OfType<RouteEndpoint>().Single(each => each.RoutePattern.RawText == "/metrics").RequestDelegate!;
+        Endpoint endpoint = web.App.Services.GetRequiredService<EndpointDataSource>().Endpoints
+            .OfType<RouteEndpoint>().Single(each => each.RoutePattern.RawText == "/metrics");
         Pipe[] clients =
             [.. new int[8].Select(_ => new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1)))];
         Task[] unread = [.. clients.Select(pipe =>
-            scrape(new DefaultHttpContext { Response = { Body = pipe.Writer.AsStream() } }))];
+        {
+            var context = new DefaultHttpContext { Response = { Body = pipe.Writer.AsStream() } };
+            context.SetEndpoint(endpoint);
+            return endpoint.RequestDelegate!(context);
+        })];
 
         (await web.RequestAsync("metrics")).Text.ShouldBe("Too many reports are being sent. Try again.\n");
 
