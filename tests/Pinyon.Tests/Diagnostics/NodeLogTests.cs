@@ -143,7 +143,10 @@ public sealed class NodeLogTests
         for (int second = 0; second < 5; second++) await SendAsync();
         node.HasRingMismatch.ShouldBeTrue();
         log.Events.Count(each => each == "10 RingMismatch").ShouldBe(2);   // both nodes log here
-        for (int second = 0; second < 12; second++) PassASecond(cluster);
+
+        // The lists still differ, so any message in the background would show the mismatch again.
+        foreach (Member member in members) cluster.Transport.SetLink(member, InProcessLinkState.Refused);
+        for (int second = 0; second < 25; second++) PassASecond(cluster);
         node.HasRingMismatch.ShouldBeFalse();
 
         async Task SendAsync()
