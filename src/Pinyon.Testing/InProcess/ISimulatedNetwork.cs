@@ -37,7 +37,7 @@ internal enum InProcessLinkState
     /// <summary>The link refuses connections, as if no process were listening.</summary>
     Refused,
 
-    /// <summary>The link drops messages silently, so the sender never gets a reply.</summary>
+    /// <summary>The link drops messages silently, until it is restored or their connection times out.</summary>
     Silent,
 
     /// <summary>The link holds messages until its state changes, as if a process were paused.</summary>

@@ -46,8 +46,8 @@ internal sealed class InProcessPeer(
     {
         if (transport.GetLinkState(sender, member) is InProcessLinkState.Refused) return false;
 
-        await transport.TransmitAsync(sender, member);
-        await transport.TransmitAsync(member, sender);
+        await transport.TransmitAsync(sender, member, CancellationToken.None);
+        await transport.TransmitAsync(member, sender, CancellationToken.None);
         return true;
     }
 
@@ -158,7 +158,7 @@ internal sealed class InProcessPeer(
     private async Task<PeerReply> ExchangeAsync(
         IPeerHandler handler, PeerRequest request, IFrameSender? frame, CancellationToken cancellationToken)
     {
-        await transport.TransmitAsync(sender, member);
+        await transport.TransmitAsync(sender, member, cancellationToken);
         if (transport.BeforeDelivery is { } hook)
         {
             await hook(member, request);
@@ -189,7 +189,7 @@ internal sealed class InProcessPeer(
             await replyHook(member, request);
         }
 
-        await transport.TransmitAsync(member, sender);
+        await transport.TransmitAsync(member, sender, cancellationToken);
         return decoded!;
     }
 

@@ -15,6 +15,12 @@ namespace Pinyon.Testing.InProcess;
 /// <param name="time">The clock for request timeouts and message delays.</param>
 internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, ISimulatedNetwork
 {
+    /// <summary>The time after which a dropped message is first sent again, which is Linux's minimum.</summary>
+    private static readonly TimeSpan FirstRetransmission = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>The interval after which a message is given up, long after its keep-alive has failed.</summary>
+    private static readonly TimeSpan LastRetransmission = 16 * FirstRetransmission;
+
     private readonly ConcurrentDictionary<HostPort, IPeerHandler> _handlers = new();
     private readonly ConcurrentDictionary<(HostPort? From, HostPort To), InProcessLinkState> _links = new();
     private readonly ConcurrentDictionary<(HostPort, PeerOperation), int> _requestCounts = new();
@@ -133,9 +139,12 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
 
     /// <summary>
     /// Simulates the transmission of one message: waits for the configured latency, and for as long as the link holds
-    /// messages. The task never completes if the link drops the message.
+    /// messages. A dropped message is sent again with TCP's backoff, so it can arrive well after the link is restored.
     /// </summary>
-    internal async Task TransmitAsync(Member? from, Member? to)
+    /// <param name="from">The sender.</param>
+    /// <param name="to">The receiver.</param>
+    /// <param name="callEnded">Ends the retransmissions, so that a dropped message is lost.</param>
+    internal async Task TransmitAsync(Member? from, Member? to, CancellationToken callEnded)
     {
         if (Latency is { } latency)
         {
@@ -143,9 +152,17 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
         }
 
         if (GetDelay(from) + GetDelay(to) is { Ticks: > 0 } delay) await Task.Delay(delay, time);
+        TimeSpan backoff = FirstRetransmission;
         while (GetLinkState(from, to) is var link && link is InProcessLinkState.Silent or InProcessLinkState.Held)
         {
-            await (link is InProcessLinkState.Held ? _linksChanged.Task : new TaskCompletionSource().Task);
+            if (link is InProcessLinkState.Held)
+            {
+                await _linksChanged.Task;
+                continue;
+            }
+
+            await Task.Delay(backoff, time, callEnded);
+            backoff = backoff < LastRetransmission ? 2 * backoff : Timeout.InfiniteTimeSpan;
         }
     }
 

@@ -59,6 +59,30 @@ public sealed class SimulatedNetworkTests : IPeerHandler
             (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(3));
         });
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public void Both_networks_deliver_a_message_once_a_brief_partition_has_healed(bool hasConnections, bool isReply) =>
+        VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
+        {
+            ISimulatedNetwork network =
+                hasConnections ? new SimulatedNetwork(_time, () => Latency) : new InProcessTransport(_time);
+            IPeer server = Connect(network);
+            await server.SendAsync(Set([1]), Large, CancellationToken.None);
+            (Member from, Member to) = isReply ? (Server, Client) : (Client, Server);
+            network.SetLink(from, to, InProcessLinkState.Silent);
+            Task<PeerReply> asked = server.SendAsync(Set([1, 2]), Large, CancellationToken.None).AsTask();
+            await Task.Delay(TimeSpan.FromMilliseconds(700), _time);
+            asked.IsCompleted.ShouldBeFalse();
+
+            network.SetLink(from, to, InProcessLinkState.Up);
+
+            (await asked).Results[0].Value.ToArray().ShouldBe([1, 2]);
+            _taken.ShouldBe([1, 2]);
+        });
+
     ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
         AnswerAsync(request, cancellationToken);
 
@@ -97,9 +121,13 @@ public sealed class SimulatedNetworkTests : IPeerHandler
         VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
         {
             var network = new SimulatedNetwork(_time, () => Latency);
-            network.CreateTransport(Server, _time);
-            network.Listen(Server, this);
-            var transport = new SimulatedProcess(network.CreateTransport(Client, _time));
-            await test(network, transport.Connect(Server));
+            await test(network, Connect(network));
         });
+
+    private IPeer Connect(ISimulatedNetwork network)
+    {
+        network.CreateTransport(Server, _time);
+        network.Listen(Server, this);
+        return new SimulatedProcess(network.CreateTransport(Client, _time)).Connect(Server);
+    }
 }
