@@ -115,12 +115,17 @@ internal sealed class NearCacheInvalidator(
     public void InvalidateAfterLoad(in CacheKey key)
     {
         changeCounters.Increment(key.Hash);
+        StartInvalidation(key);
+    }
 
+    /// <summary>Starts invalidating the other members' copies of a key, and does not wait for them.</summary>
+    public void StartInvalidation(in CacheKey key)
+    {
         // Send no invalidation if no member has the key in its near cache. This check cannot miss a member that is
         // reading the old value right now, because members are registered before they read (see TrackingTable).
         if (table.GetHolders(key.Hash, node.Time.Now) == 0) return;
 
-        Task invalidation = InvalidateInBackgroundAsync(key);
+        Task invalidation = InvalidateInBackgroundAsync(key.Copy()); // It can outlive the request's buffer.
         _backgroundInvalidations[invalidation] = true;
         node.Tasks.Observe(RemoveWhenCompletedAsync(invalidation));
     }
