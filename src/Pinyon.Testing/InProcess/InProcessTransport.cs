@@ -148,10 +148,11 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
     {
         if (Latency is { } latency)
         {
-            await Task.Delay(latency(), time);
+            await Task.Delay(latency(), time, CancellationToken.None);
         }
 
-        if (GetDelay(from) + GetDelay(to) is { Ticks: > 0 } delay) await Task.Delay(delay, time);
+        TimeSpan delay = GetDelay(from) + GetDelay(to);
+        if (delay > TimeSpan.Zero) await Task.Delay(delay, time, CancellationToken.None);
         TimeSpan backoff = FirstRetransmission;
         while (GetLinkState(from, to) is var link && link is InProcessLinkState.Silent or InProcessLinkState.Held)
         {
