@@ -29,7 +29,7 @@ internal sealed class ItemTree(CollectionEditor editor)
 
     private const int MaxLargeRootLength = 1 << 20;
 
-    /// <summary>The number of items in a leaf above which a lookup first searches the leaf's bytes.</summary>
+    /// <summary>The number of items in a leaf above which a lookup avoids decoding them all.</summary>
     private const int MaxDecodedItems = 16;
 
     /// <summary>The longest name for that search, whose worst case grows with the name's length.</summary>
@@ -143,30 +143,15 @@ internal sealed class ItemTree(CollectionEditor editor)
         return new ItemPosition(node, offset);
     }
 
-    /// <summary>Looks up a name in a tree that is ordered by hash, or has only one leaf.</summary>
+    /// <summary>Looks up a name. Unless the tree is ordered by hash, that searches all leaves.</summary>
     /// <param name="name">The name.</param>
     /// <param name="position">The position of the item, or the position at which to insert a missing item.</param>
     public bool TryFind(ReadOnlySpan<byte> name, out ItemPosition position)
     {
-        TreeNode leaf = Root.IsLeaf ? Root : FindLeaf(editor.GetHash(name));
-        Meter.Add(((long)SkipCost * leaf.Count) + name.Length);
-        ReadOnlySpan<byte> items = leaf.Bytes;
-
-        // A vectorized search of the leaf's bytes rules a missing name out much faster than decoding many items.
-        bool isMissing = leaf.Count > MaxDecodedItems && name.Length <= MaxSearchedLength && items.IndexOf(name) < 0;
-        int offset = isMissing ? items.Length : 0;
-        while ((uint)offset < (uint)items.Length)
-        {
-            // Names often share their start, so the last byte rules most of them out.
-            int next = Item.Skip(items, offset, out (int Start, int Length) each);
-            ReadOnlySpan<byte> stored = items.Slice(each.Start, each.Length);
-            bool mayMatch = stored.Length == name.Length && (name.IsEmpty || stored[^1] == name[^1]);
-            if (mayMatch && stored.SequenceEqual(name)) break;
-            offset = next;
-        }
-
+        TreeNode leaf = Root.IsLeaf ? Root : FindLeaf(name);
+        int offset = FindInLeaf(leaf, name);
         position = new ItemPosition(leaf, offset);
-        return offset < items.Length;
+        return offset < leaf.Length;
     }
 
     /// <summary>Returns whole leaves of a tree that is ordered by hash, with at least the given count.</summary>
@@ -202,7 +187,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     {
         (TreeNode leaf, int offset) = position;
         Meter.Add(LookupCost);
-        Meter.AddCopy(leaf.Length + item.EncodedLength);
+        Meter.AddCopy(leaf.Length - offset + item.EncodedLength);
         bool isAppended = offset == leaf.Length && (Order is not ItemOrder.Hash || hasHighestKey);
         item.WriteTo(leaf.Splice(offset, 0, item.EncodedLength));
         AddToCounts(leaf, 1);
@@ -330,6 +315,47 @@ internal sealed class ItemTree(CollectionEditor editor)
     {
         while (!node.IsLeaf) node = GetChild(node, 0);
         return new ItemPosition(node, 0).Item;
+    }
+
+    // Returns the position of the item with a name, or the leaf's length if there is none.
+    private int FindInLeaf(TreeNode leaf, ReadOnlySpan<byte> name)
+    {
+        ReadOnlySpan<byte> items = leaf.Bytes;
+        bool hasManyItems = leaf is { Count: > MaxDecodedItems, Length: <= LeafIndex.MaxLeafLength };
+        if (hasManyItems && leaf.CountLookup() is { } index)
+        {
+            Meter.Add((SkipCost * MaxDecodedItems) + name.Length);
+            return LeafIndex.Find(index, items, name);
+        }
+
+        // A vectorized search of the leaf's bytes rules a missing name out much faster than decoding many items.
+        Meter.Add(((long)SkipCost * leaf.Count) + name.Length);
+        if (hasManyItems && name.Length <= MaxSearchedLength && items.IndexOf(name) < 0) return items.Length;
+        int offset = 0;
+        while ((uint)offset < (uint)items.Length)
+        {
+            // Names often share their start, so the last byte rules most of them out.
+            int next = Item.Skip(items, offset, out (int Start, int Length) each);
+            ReadOnlySpan<byte> stored = items.Slice(each.Start, each.Length);
+            bool mayMatch = stored.Length == name.Length && (name.IsEmpty || stored[^1] == name[^1]);
+            if (mayMatch && stored.SequenceEqual(name)) break;
+            offset = next;
+        }
+
+        return offset;
+    }
+
+    // Returns the leaf that has a name if any leaf does.
+    private TreeNode FindLeaf(ReadOnlySpan<byte> name)
+    {
+        if (Order is ItemOrder.Hash) return FindLeaf(editor.GetHash(name));
+        TreeNode leaf = Seek(0).Leaf;
+        for (int rank = leaf.Count; rank < Count && FindInLeaf(leaf, name) == leaf.Length; rank += leaf.Count)
+        {
+            leaf = Seek(rank).Leaf;
+        }
+
+        return leaf;
     }
 
     private TreeNode FindLeaf(ulong hash)

@@ -38,13 +38,7 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
     public double? GetScore(ReadOnlySpan<byte> member)
     {
         ItemTree tree = IsIndexed ? editor.Index : editor.Items;
-        if (IsIndexed || tree.Root.IsLeaf) return tree.TryFind(member, out var position) ? position.Item.Score : null;
-        foreach (Item item in GetRange(0, Count))
-        {
-            if (item.Name.SequenceEqual(member)) return item.Score;
-        }
-
-        return null;
+        return tree.TryFind(member, out ItemPosition position) ? position.Item.Score : null;
     }
 
     /// <summary>Returns the number of members before a point, which is the rank of the next member.</summary>
@@ -58,21 +52,12 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
     public bool Set(ReadOnlySpan<byte> member, double score)
     {
         bool isNew = !Remove(member);
-        Span<byte> value = stackalloc byte[sizeof(double)];
-        BitConverter.TryWriteBytes(value, score);
-        var item = new Item(member, value);
-        editor.Items.Insert(editor.Items.Seek(new ScoreBound(score, member, isAfterEqual: false), out _), item);
-        if (IsIndexed)
-        {
-            AddToIndex(item);
-        }
-        else if (NeedsIndex())
-        {
-            foreach (Item each in GetRange(0, Count)) AddToIndex(each);
-        }
-
+        Insert(editor.Items.Seek(new ScoreBound(score, member, isAfterEqual: false), out _), member, score);
         return isNew;
     }
+
+    /// <summary>Adds a new member that sorts after all others.</summary>
+    public void Append(ReadOnlySpan<byte> member, double score) => Insert(editor.Items.Seek(Count), member, score);
 
     /// <summary>Removes a member, and returns whether it existed.</summary>
     public bool Remove(ReadOnlySpan<byte> member)
@@ -106,6 +91,22 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
     public string? Commit() => editor.Commit();
 
     public void Dispose() => editor.Dispose();
+
+    private void Insert(ItemPosition position, ReadOnlySpan<byte> member, double score)
+    {
+        Span<byte> value = stackalloc byte[sizeof(double)];
+        BitConverter.TryWriteBytes(value, score);
+        var item = new Item(member, value);
+        editor.Items.Insert(position, item);
+        if (IsIndexed)
+        {
+            AddToIndex(item);
+        }
+        else if (NeedsIndex())
+        {
+            foreach (Item each in GetRange(0, Count)) AddToIndex(each);
+        }
+    }
 
     private bool NeedsIndex()
     {

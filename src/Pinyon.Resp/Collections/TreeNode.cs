@@ -17,7 +17,14 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     /// <summary>The most bytes by which a buffer exceeds the length for which it is allocated.</summary>
     private const int MaxSpareBytes = ExtentAllocator.PageLength / 4;
 
+    /// <summary>The number of searches in a leaf that together cost about as much as indexing the leaf.</summary>
+    private const int MaxUnindexedLookups = 16;
+
     private byte[] _buffer = [];
+    private ushort[]? _nameIndex;
+
+    /// <summary>The calls of <see cref="CountLookup"/> since the last change, up to the one that indexed.</summary>
+    private int _lookups;
     private int _changeStart = int.MaxValue;
     private int _changeEnd;
 
@@ -57,6 +64,8 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     /// <summary>The node's position among the children of its parent.</summary>
     public int Index => Parent!.Children.IndexOf(this);
 
+    private int NameIndexBytes => sizeof(ushort) * (_nameIndex?.Length ?? 0);
+
     public int GetChildCount(int index) => Children[index]?.Count ?? References[index].Count;
 
     public int GetChildLength(int index) => Children[index]?.Length ?? References[index].Length;
@@ -73,11 +82,22 @@ internal sealed class TreeNode(int level, HeapAccount heap)
         StoredOffset = 0;
         _changeStart = int.MaxValue;
         _changeEnd = 0;
+        _lookups = 0;
+        _nameIndex = null;
         return Bytes;
     }
 
+    /// <summary>Returns a leaf's <see cref="LeafIndex"/> after many lookups without a change, and else null.</summary>
+    public ushort[]? CountLookup()
+    {
+        if (_lookups > MaxUnindexedLookups) return _nameIndex;
+        if (_lookups == MaxUnindexedLookups) RebuildNameIndex();
+        _lookups++;
+        return null;
+    }
+
     /// <summary>Stops counting the memory of a node that its tree no longer refers to.</summary>
-    public void Discard() => heap.Add(-GetHeapBytes(Capacity));
+    public void Discard() => heap.Add(-GetHeapBytes(Capacity) - NameIndexBytes);
 
     /// <summary>Counts the items of a node whose bytes have been loaded or moved.</summary>
     /// <exception cref="CacheException">The bytes are malformed.</exception>
@@ -105,6 +125,7 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     public Span<byte> Splice(int start, int oldLength, int newLength)
     {
         if (newLength != oldLength) MoveRest(start + oldLength, start + newLength);
+        _lookups = 0;
         MarkChanged(start, oldLength == newLength ? start + newLength : Length);
         return _buffer.AsSpan(start, newLength);
     }
@@ -160,6 +181,15 @@ internal sealed class TreeNode(int level, HeapAccount heap)
 
     // A branch's list of children takes less memory than its references.
     private long GetHeapBytes(int capacity) => capacity == 0 ? 0 : ObjectBytes + (IsLeaf ? capacity : 2L * capacity);
+
+    private void RebuildNameIndex()
+    {
+        int slotCount = LeafIndex.GetSlotCount(Count);
+        heap.Meter.Add(Length + ((long)MaxUnindexedLookups * Count));
+        heap.Add((sizeof(ushort) * slotCount) - NameIndexBytes);
+        _nameIndex = new ushort[slotCount];
+        LeafIndex.Fill(_nameIndex, Bytes);
+    }
 
     private void MoveRest(int from, int to)
     {

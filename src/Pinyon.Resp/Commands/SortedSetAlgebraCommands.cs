@@ -9,10 +9,7 @@ using static Pinyon.Resp.Connections.CommandFlags;
 namespace Pinyon.Resp.Commands;
 
 /// <summary>The commands that compute the union, intersection or difference of sorted sets and plain sets.</summary>
-/// <remarks>
-/// A result is built as a replacement of the first key, which only the commands with a target commit. Sources are
-/// opened one at a time, so memory does not grow with the number of keys.
-/// </remarks>
+/// <remarks>Sources are opened one at a time, so memory does not grow with the number of keys.</remarks>
 internal static class SortedSetAlgebraCommands
 {
     public static Command[] Rows { get; } =
@@ -45,9 +42,15 @@ internal static class SortedSetAlgebraCommands
             var combiner = new SortedSetCombiner(arguments.Skip(1), keyspace, operation);
             if (combiner.Parse(name, acceptsWithScores: true) is { } error) return error;
 
-            using var result = SortedSetCollection.Open(keyspace, arguments[2], OpenMode.Replace);
-            combiner.Combine(result, isStored: false);
-            WriteMembers(result.GetRange(0, result.Count), GetLayout(combiner.WithScores, reply), keyspace, reply);
+            using var result = new ScoreTable(keyspace);
+            combiner.Combine(result);
+            ScoreLayout layout = GetLayout(combiner.WithScores, reply);
+            WriteHeader(result.Count, layout, reply);
+            foreach (ScoreTable.Member member in result.Sort())
+            {
+                WriteMember(result.GetName(member), member.Score, layout, keyspace, reply);
+            }
+
             return null;
         }
     }
@@ -70,7 +73,15 @@ internal static class SortedSetAlgebraCommands
             if (combiner.Parse(name, acceptsWithScores: false) is { } error) return error;
 
             using var result = SortedSetCollection.Open(keyspace, arguments[1], OpenMode.Replace);
-            combiner.Combine(result, isStored: true);
+            using (var table = new ScoreTable(keyspace))
+            {
+                combiner.Combine(table);
+                foreach (ScoreTable.Member member in table.Sort())
+                {
+                    result.Append(table.GetName(member), Scores.Normalize(member.Score));
+                }
+            }
+
             return CommitResult(result, change, arguments[1], keyspace, reply);
         }
     }
@@ -80,8 +91,8 @@ internal static class SortedSetAlgebraCommands
         var combiner = new SortedSetCombiner(arguments.Skip(1), keyspace, SetOperation.IntersectionCount);
         if (combiner.Parse("zintercard", acceptsWithScores: false) is { } error) return error;
 
-        using var result = SortedSetCollection.Open(keyspace, arguments[2], OpenMode.Replace);
-        combiner.Combine(result, isStored: false);
+        using var result = new ScoreTable(keyspace);
+        combiner.Combine(result);
         reply.WriteInteger(combiner.Limit == 0 ? result.Count : Math.Min(combiner.Limit, result.Count));
         return null;
     }

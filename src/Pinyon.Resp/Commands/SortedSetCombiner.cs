@@ -13,15 +13,9 @@ namespace Pinyon.Resp.Commands;
 /// <param name="operation">The way in which the sources are combined.</param>
 internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keyspace, SetOperation operation)
 {
-    /// <summary>The estimated memory of a collected member of an intersection, apart from its name.</summary>
-    private const int BytesPerCommonMember = 64;
-
     private readonly CommandArguments _arguments = arguments;
     private Source[] _sources = [];
     private Func<double, double, double> _aggregate = Sum;
-
-    /// <summary>The total length of the members and scores that have been added to the result.</summary>
-    private long _addedBytes;
 
     public bool WithScores { get; private set; }
 
@@ -47,19 +41,18 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
         return ParseOptions(_arguments.Skip(1 + _sources.Length), acceptsWithScores);
     }
 
-    /// <summary>Fills an empty sorted set with the result.</summary>
-    /// <param name="result">Receives the members.</param>
-    /// <param name="isStored">Whether the result is going to be stored, and must not have a negative zero.</param>
-    public void Combine(SortedSetCollection result, bool isStored)
+    /// <summary>Fills an empty table with the result.</summary>
+    public readonly void Combine(ScoreTable result)
     {
         // Redis starts with the smallest source too. The order determines how sums are rounded.
         Source[] sources = operation is SetOperation.Difference ? _sources : [.. _sources.OrderBy(each => each.Count)];
+        result.EnsureCapacity(sources[operation is SetOperation.Union ? ^1 : 0].Count);
         for (int i = 0; i < sources.Length; i++)
         {
             using var members = new SourceReader(keyspace, _arguments[sources[i].KeyIndex], OpenMode.Read);
-            if (i == 0 || operation is SetOperation.Union) Unite(result, members, sources[i].Weight, isStored);
+            if (i == 0 || operation is SetOperation.Union) Unite(result, members, sources[i].Weight);
             else if (operation is SetOperation.Difference) Subtract(result, members);
-            else Intersect(result, members, sources[i].Weight, isStored);
+            else Intersect(result, members, sources[i].Weight, _aggregate);
         }
     }
 
@@ -67,49 +60,28 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
 
     private static double ZeroIfNaN(double score) => double.IsNaN(score) ? 0 : score;
 
-    private static void Subtract(SortedSetCollection result, SourceReader members)
+    private static void Subtract(ScoreTable result, SourceReader members)
     {
         if (members.Count < result.Count)
         {
             foreach (Item member in members.All) result.Remove(member.Name);
-            return;
         }
-
-        for (int rank = result.Count - 1; rank >= 0; rank--)
+        else
         {
-            if (members.Find(result[rank].Name) is not null) result.RemoveRange(rank, 1);
+            result.Update((name, total) => members.Find(name) is null ? total : null);
         }
     }
 
-    private void Unite(SortedSetCollection result, SourceReader members, double weight, bool isStored)
+    private static void Intersect(
+        ScoreTable result, SourceReader members, double weight, Func<double, double, double> aggregate) =>
+        result.Update((name, total) => members.Find(name) is { } score ? aggregate(total, weight * score) : null);
+
+    private readonly void Unite(ScoreTable result, SourceReader members, double weight)
     {
         foreach (Item member in members.All)
         {
-            double score = ZeroIfNaN(weight * members.GetScore(member));
-            if (result.GetScore(member.Name) is { } total) score = _aggregate(total, score);
-            else _addedBytes += member.Name.Length + sizeof(double);
-
-            CollectionErrors.ThrowIfResultTooLarge(_addedBytes, keyspace.View.MaxResultLength);
-            result.Set(member.Name, isStored ? Scores.Normalize(score) : score);
+            result.Add(member.Name, ZeroIfNaN(weight * members.GetScore(member)), _aggregate);
         }
-    }
-
-    private readonly void Intersect(SortedSetCollection result, SourceReader members, double weight, bool isStored)
-    {
-        // A new score moves a member, so the common members are collected first.
-        List<(byte[] Name, double Score)> common = [];
-        long commonBytes = 0;
-        foreach (Item member in result.GetRange(0, result.Count))
-        {
-            if (members.Find(member.Name) is not { } score) continue;
-            result.Heap.Add(BytesPerCommonMember + member.Name.Length);
-            commonBytes += BytesPerCommonMember + member.Name.Length;
-            common.Add((member.Name.ToArray(), _aggregate(member.Score, weight * score)));
-        }
-
-        result.RemoveRange(0, result.Count);
-        foreach ((byte[] name, double score) in common) result.Set(name, isStored ? Scores.Normalize(score) : score);
-        result.Heap.Add(-commonBytes);
     }
 
     private string? ParseOptions(scoped CommandArguments options, bool acceptsWithScores)

@@ -46,7 +46,7 @@ internal static class SortedSetCommands
     public static void WriteMembers(ItemRange members, ScoreLayout layout, Keyspace keyspace, RespWriter reply)
     {
         WriteHeader(members.Count, layout, reply);
-        foreach (Item member in members) WriteMember(member, layout, keyspace, reply);
+        foreach (Item member in members) WriteMember(member.Name, member.Score, layout, keyspace, reply);
     }
 
     /// <summary>Returns the layout of a reply to a command that accepts <c>WITHSCORES</c>.</summary>
@@ -56,14 +56,16 @@ internal static class SortedSetCommands
         return reply.Protocol is RespProtocol.Resp3 ? ScoreLayout.Pairs : ScoreLayout.Alternating;
     }
 
-    private static void WriteHeader(int members, ScoreLayout layout, RespWriter reply) =>
+    /// <summary>Begins a reply whose members are written with <see cref="WriteMember"/>.</summary>
+    public static void WriteHeader(int members, ScoreLayout layout, RespWriter reply) =>
         reply.WriteArrayHeader(layout is ScoreLayout.Alternating ? 2 * members : members);
 
-    private static void WriteMember(Item member, ScoreLayout layout, Keyspace keyspace, RespWriter reply)
+    public static void WriteMember(
+        ReadOnlySpan<byte> name, double score, ScoreLayout layout, in Keyspace keyspace, RespWriter reply)
     {
         if (layout is ScoreLayout.Pairs) reply.WriteArrayHeader(2);
-        WriteStored(member.Name, keyspace, reply);
-        if (layout is not ScoreLayout.None) reply.WriteScore(member.Score);
+        WriteStored(name, keyspace, reply);
+        if (layout is not ScoreLayout.None) reply.WriteScore(score);
     }
 
     private static void WriteScoreOrNull(double? score, RespWriter reply)
@@ -161,7 +163,12 @@ internal static class SortedSetCommands
         if (hasCount) WriteHeader(ranks.Length, layout, reply);
         else if (ranks.Length == 0) reply.WriteNull();
 
-        foreach (int rank in ranks) WriteMember(set[rank], layout, keyspace, reply);
+        foreach (int rank in ranks)
+        {
+            Item member = set[rank];
+            WriteMember(member.Name, member.Score, layout, keyspace, reply);
+        }
+
         return null;
     }
 

@@ -122,7 +122,7 @@ internal static class SortedSetRangeCommands
             // The result needs memory like a reply with the same members.
             copiedBytes += member.EncodedLength;
             keyspace.CheckReplyLength(reply, copiedBytes);
-            result.Set(member.Name, member.Score);
+            result.Append(member.Name, member.Score);
         }
 
         return CommitResult(result, StoreEvent, arguments[1], keyspace, reply);

@@ -79,7 +79,7 @@ public sealed class CollectionHeapTests
 
     [Theory]
     [InlineData("ZUNIONSTORE result 1 a")]
-    [InlineData("ZINTER 2 a a")]
+    [InlineData("ZINTERSTORE result 2 a a")]
     [Trait("Tier", "integration")]
     public void A_set_operation_whose_working_copy_exceeds_the_limit_is_refused(string command) => Run(async client =>
     {
@@ -87,6 +87,15 @@ public sealed class CollectionHeapTests
 
         (await client.CallAsync(command)).ShouldContain(Refusal);
         (await client.CallAsync("SUNIONSTORE result missing")).ShouldBe(":0");
+    });
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void A_set_operation_on_too_many_short_members_is_refused() => Run(async client =>
+    {
+        await AddAsync(client, "SADD", "a", 420_000, i => [$"{i}"]);
+
+        (await client.CallAsync("ZINTERCARD 2 a a")).ShouldContain(Refusal);
     });
 
     [Fact]
