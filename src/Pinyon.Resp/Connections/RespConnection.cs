@@ -157,10 +157,12 @@ internal sealed class RespConnection : IDisposable
         try
         {
             Transport.Start(_signal);
+            bool continuesTurn = false;
             while (IsOpen)
             {
                 // 1. Run the commands that have arrived, and wait for those that could not complete at once.
-                bool needsInput = DispatchCommands();
+                bool needsInput = DispatchCommands(continuesTurn);
+                continuesTurn = false;
                 if (_dispatcher.HasPending)
                 {
                     IsTransferring = false;
@@ -168,7 +170,9 @@ internal sealed class RespConnection : IDisposable
                     _dispatcher.Parser.Trim();
                     Input.ShrinkIfUncounted(maxKeptCapacity: ReadBytes);
                     TrimOutput();
-                    await _dispatcher.CompleteAsync();
+                    ValueTask completion = _dispatcher.CompleteAsync();
+                    bool hasWaited = !completion.IsCompleted;
+                    await completion;
                     IsExecuting = false;
                     Input.EndLoan();
                     Memory.Release();
@@ -176,11 +180,14 @@ internal sealed class RespConnection : IDisposable
 
                     // More commands may have been received while a long reply waited for the client to read.
                     needsInput = Input.Length == 0;
+                    continuesTurn = !hasWaited && !needsInput && TryContinueTurn();
                 }
 
-                // 2. Send their replies together.
+                // 2. Send their replies together. A pending command that has not waited, such as a local EXEC, also
+                //    shares its send with the commands after it.
                 _disconnect.OnProgress();
                 Input.Trim();
+                if (continuesTurn) continue;
                 if (Output.Length > 0 && TryDeferSend())
                 {
                     await _signal.WaitAsync();
@@ -357,13 +364,10 @@ internal sealed class RespConnection : IDisposable
 
     /// <summary>Dispatches commands until one has to wait, or the turn has done its share of work.</summary>
     /// <returns>True if the input has no further complete command.</returns>
-    private bool DispatchCommands()
+    private bool DispatchCommands(bool continuesTurn)
     {
         if (!CanWriteMore()) return false;
-        if (Input.Length > 0) Session.NextCommandStartsAt = _server.Time.GetTimestamp();
-        _turnMaxOutput = Output.Length < FlushBytes ? FlushBytes : Output.Length + FlushBytes;
-        _turnMinInput = Input.Length - MaxTurnBytes;
-        _turnEndsAt = Session.NextCommandStartsAt + TimeSlice.GetTicks(_server.Time);
+        if (!continuesTurn) BeginTurn();
         WritePushesIfIdle();
         while (Input.Length > 0)
         {
@@ -375,6 +379,14 @@ internal sealed class RespConnection : IDisposable
         }
 
         return Input.Length == 0;
+    }
+
+    private void BeginTurn()
+    {
+        if (Input.Length > 0) Session.NextCommandStartsAt = _server.Time.GetTimestamp();
+        _turnMaxOutput = Output.Length < FlushBytes ? FlushBytes : Output.Length + FlushBytes;
+        _turnMinInput = Input.Length - MaxTurnBytes;
+        _turnEndsAt = Session.NextCommandStartsAt + TimeSlice.GetTicks(_server.Time);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

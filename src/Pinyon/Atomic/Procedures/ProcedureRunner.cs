@@ -84,6 +84,24 @@ internal sealed class ProcedureRunner(
         return RunInline(item, request.Header.NotAfter, item.Procedure!.Kind, sequence);
     }
 
+    /// <summary>Runs a procedure without a request, if this node owns its keys and nothing has to be awaited.</summary>
+    /// <returns>Null if the procedure has changed nothing, and must be routed.</returns>
+    public PeerResult? TryRunLocally(in PeerItem item)
+    {
+        // Only a request reports its origin to the keys' observer, and waits for a removal that is in progress.
+        PeerProcedure call = item.Procedure!;
+        if (call.Origin != 0 || call.Keys.Length > MaxInlineKeys || !entries.Reader.Prepared.IsEmpty) return null;
+        using ProcedureContext context = CreateContext(call.Keys, call.Kind, sequence: null);
+        try
+        {
+            return context.TryBegin() ? Invoke(item, context, context) : null;
+        }
+        catch (Exception exception) when (exception is WriteBufferFullException or WorkInterruptedException)
+        {
+            return null;
+        }
+    }
+
     /// <inheritdoc cref="KeyWriter.FindRefusal"/>
     public PeerResult? FindWriteRefusal(PeerRequest request, in PeerItem item, ClusterView? view = null) =>
         keyWriter.FindRefusal(view ?? views.Current, request, item);

@@ -116,6 +116,8 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     {
         if (calls.Length == 0) return new([]);
         PeerItem[] items = Array.ConvertAll(calls, static call => call.ToItem());
+        if (items is [var only] && Procedures.TryRunLocally(only) is { } result) return new([new ItemOutcome(result)]);
+
         RoutedRequest request = router.CreateRequest(calls[0].Kind.ToOperation(), items);
         return router.ExecuteWhileConnectedAsync(request, disconnected);
     }
