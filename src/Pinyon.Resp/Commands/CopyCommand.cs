@@ -26,7 +26,7 @@ internal static class CopyCommand
             Target = TargetKey.Last,
             Permissions = RespPermissions.Read | RespPermissions.Write,
             AccessesValue = true,
-            CopiedLength = static (_, length) => length,
+            CopiesEntry = true,
             SessionHandlerSelector = static arguments => OnlyReplaces(arguments) ? null : CopyToDatabaseAsync,
         };
 

@@ -33,14 +33,14 @@ internal static class KeyCommands
             Keys = KeyPositions.Two,
             Target = TargetKey.Last,
             AccessesValue = true,
-            CopiedLength = static (_, length) => length,
+            CopiesEntry = true,
         },
         new DataCommand("renamenx", 3, Write | Fast, "Renames a key unless the new key exists.", RenameIfAbsent)
         {
             Keys = KeyPositions.Two,
             Target = TargetKey.Last,
             AccessesValue = true,
-            CopiedLength = static (_, length) => length,
+            CopiesEntry = true,
         },
         CopyCommand.Row,
     ];

@@ -30,7 +30,7 @@ internal static class PinyonCommands
         },
         new DataCommand("pinyon.tag", -3, Write | DenyOom, "Adds tags to an existing key.", AddTags)
         {
-            AccessesValue = true, CopiedLength = static (_, length) => length,
+            AccessesValue = true, CopiesEntry = true,
         },
         new DataCommand("pinyon.tags", 2, ReadOnly | Fast, "Returns the tags of a key.", GetTags),
         new AsyncSessionCommand("pinyon.deltag", -2, Write, "Removes all keys with any given tag.", DeleteTagsAsync),

@@ -245,12 +245,13 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if (!isFast) _recorder.Flush();
         long errorCount = output.ErrorCount;
         long cost = 0;
+        _values.Output = output;
         bool isDone = command.Route switch
         {
             DataRoute.Get => TryGet(group, arguments, output, out isMissing),
             DataRoute.Set when SetOptions.TryParsePlain(command, arguments, out int valueIndex, out long ttl) =>
                 LocalCommands.TrySet(group, arguments, valueIndex, ttl, output),
-            DataRoute.MultiGet => LocalCommands.TryGetMany(group, arguments, output),
+            DataRoute.MultiGet => LocalCommands.TryGetMany(group, arguments, _values),
             _ => _procedure.TryRunLocally(group, command, arguments, output, out cost),
         };
         if (!isDone) return false;
@@ -265,7 +266,6 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     [MethodImpl(MethodImplOptions.NoInlining)]
     private bool TryGet(CacheGroup group, in CommandArguments arguments, RespWriter output, out bool isMissing)
     {
-        _values.Output = output;
         LocalReadStatus status = group.Api.Local.CopyTo(arguments.FirstKey, _values);
         isMissing = status is LocalReadStatus.Miss;
         if (isMissing && StampedeGuard.GetTimeout(group) is not null) return false;

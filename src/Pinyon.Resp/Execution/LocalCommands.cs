@@ -29,7 +29,7 @@ internal static class LocalCommands
     }
 
     /// <summary>Executes MGET atomically, unless its reply exceeds <see cref="SplitRead.MaxAtomicBytes"/>.</summary>
-    public static bool TryGetMany(CacheGroup group, in CommandArguments arguments, RespWriter output)
+    public static bool TryGetMany(CacheGroup group, in CommandArguments arguments, BulkStringWriter values)
     {
         if (group.Api.Options.HasLoader || arguments.Count - 1 > MaxKeys) return false;
         for (int i = 1; i < arguments.Count && !group.Api.Local.IsOnlyMember; i++)
@@ -42,36 +42,37 @@ internal static class LocalCommands
         context.Prefetch();
         if (!context.TryBegin()) return false;
 
-        int start = output.Length;
+        int start = values.Output.Length;
         try
         {
-            if (TryWriteValues(context, arguments, output)) return true;
+            if (TryWriteValues(context, arguments, values)) return true;
         }
         catch (Exception exception) when (exception is BufferLimitException or WorkInterruptedException)
         {
             // Stream the values instead, which needs neither a large buffer nor the locks of all keys.
         }
 
-        output.Truncate(start);
+        values.Output.Truncate(start);
         return false;
     }
 
-    private static bool TryWriteValues(ProcedureContext context, CommandArguments arguments, RespWriter output)
+    private static bool TryWriteValues(ProcedureContext context, CommandArguments arguments, BulkStringWriter values)
     {
         int keyCount = arguments.Count - 1;
         int freeBytes = SplitRead.MaxAtomicBytes;
         Span<bool> isHit = stackalloc bool[keyCount];
-        output.WriteArrayHeader(keyCount);
+        values.Output.WriteArrayHeader(keyCount);
         for (int i = 1; i <= keyCount; i++)
         {
-            bool exists = context.TryRead(
-                arguments[i], out EntryMetadata entry, out ReadOnlySpan<byte> value, offset: 0, freeBytes);
+            var buffer = new EntryBuffer(freeBytes, values);
+            context.Read(arguments[i], ref buffer, out EntryHeader entry);
+            bool exists = entry.State is EntryState.Found;
             if (exists && entry.Length > freeBytes) return false;
 
-            freeBytes -= value.Length;
+            if (exists) freeBytes -= entry.Length;
             isHit[i - 1] = exists;
-            if (exists && entry.Attributes.Type is EntryType.String) output.WriteBulkString(value);
-            else output.WriteNull();
+            if (exists && entry.Type is EntryType.String) buffer.AdvanceWriter();
+            else values.Output.WriteNull();
         }
 
         // Count the reads only now, because a command that gives up is executed again.

@@ -64,6 +64,7 @@ internal struct CopyEstimate(IProcedureView view)
 
     private readonly long GetCopiedLength(DataCommand command, CommandArguments arguments, long length)
     {
+        if (command.CopiesEntry && view is ProcedureContext) return 0;
         if (command.ReturnedItems is null) return command.CopiedLength?.Invoke(arguments, length) ?? length;
 
         long items = Math.Clamp(command.ReturnedItems(arguments), -int.MaxValue, int.MaxValue);

@@ -65,6 +65,11 @@ internal sealed class DataCommand : Command
     public Func<CommandArguments, long, long>? CopiedLength { get; init; }
 
     /// <summary>
+    /// Whether the handler calls <see cref="Keyspace.Copy"/>, which needs the heap only in a buffer or a snapshot.
+    /// </summary>
+    public bool CopiesEntry { get; init; }
+
+    /// <summary>
     /// Returns the handler for a call that needs more than the keys of the session's database, or null for any other
     /// call.
     /// </summary>
@@ -102,7 +107,7 @@ internal sealed class DataCommand : Command
 
     /// <summary>Returns whether the memory that a call needs depends on more than its own size.</summary>
     public bool CopiesValues(in CommandArguments arguments) =>
-        ReadsOldValue?.Invoke(arguments) ?? (CopiedLength is not null || ReturnsValue);
+        ReadsOldValue?.Invoke(arguments) ?? (CopiesEntry || CopiedLength is not null || ReturnsValue);
 
     /// <summary>Returns the error for a call with too many keys or a key that is too long, or null.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -9,7 +9,10 @@ namespace Pinyon.Procedures;
 internal sealed class DeclaredKeySet
 {
     /// <summary>The number of keys up to which a linear search is faster than a hash table.</summary>
-    private const int MaxUnindexedKeys = 8;
+    private const int MaxUnindexedKeys = 32;
+
+    /// <summary>The number of keys up to which comparing their bytes is faster than hashing the wanted key.</summary>
+    private const int MaxUnhashedKeys = 4;
 
     private const int MaxRetainedKeys = 256;
     private const int ChunkLength = 8 << 10;
@@ -50,8 +53,9 @@ internal sealed class DeclaredKeySet
     /// <summary>Adds a key unless the set already contains it.</summary>
     public void Add(in CacheKey key)
     {
-        if (_count > 0 && IndexOf(key.Bytes.Span, key.Hash) >= 0) return;
-        StripeMask |= KeyLockTable.MaskOf(key);
+        ulong stripe = KeyLockTable.MaskOf(key);
+        if ((StripeMask & stripe) != 0 && IndexOf(key.Bytes.Span, key.Hash) >= 0) return;
+        StripeMask |= stripe;
         if (_count == _keys.Length) Array.Resize(ref _keys, 2 * _count);
         _keys[_count++] = new DeclaredKey(key);
         if (_count <= MaxUnindexedKeys) return;
@@ -94,16 +98,18 @@ internal sealed class DeclaredKeySet
 
     private int IndexOf(ReadOnlySpan<byte> key, ulong? hash = null)
     {
+        if (_count > MaxUnhashedKeys) hash ??= new EntryKey(key).Hash;
         if (_count > MaxUnindexedKeys)
         {
-            if (!_positions.TryGetValue(hash ?? new EntryKey(key).Hash, out int position)) return -1;
+            if (!_positions.TryGetValue(hash!.Value, out int position)) return -1;
             if (key.SequenceEqual(_keys[position].Key.Bytes.Span)) return position;
         }
 
         // There are few keys, or two keys have the same hash.
         for (int i = 0; i < _count; i++)
         {
-            if (key.SequenceEqual(_keys[i].Key.Bytes.Span)) return i;
+            ref readonly CacheKey each = ref _keys[i].Key;
+            if ((hash is null || each.Hash == hash) && key.SequenceEqual(each.Bytes.Span)) return i;
         }
 
         return -1;

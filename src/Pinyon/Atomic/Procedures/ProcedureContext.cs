@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Store;
-using Pinyon.Values;
 
 namespace Pinyon.Procedures;
 
@@ -219,11 +218,13 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     }
 
     /// <inheritdoc/>
+    [SkipLocalsInit]
     public bool TryPeek(ReadOnlySpan<byte> key, out EntryMetadata entry)
     {
         ref DeclaredKey declared = ref GetKey(key);
-        EntryHeader header = Entries.Reader.Peek(declared.Key, out EntryAttributes attributes);
-        return TryConvert(declared, header, attributes, out entry);
+        var buffer = new EntryBuffer(stackalloc byte[EntryPrefix.MaxLength]);
+        Entries.Reader.Peek(declared.Key, ref buffer, out EntryHeader header);
+        return TryConvert(declared, header, buffer, out entry);
     }
 
     /// <inheritdoc/>
@@ -265,6 +266,13 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
 
         value = default;
         return false;
+    }
+
+    /// <summary>Copies an entry into a caller's buffer, and counts as an access.</summary>
+    public void Read(scoped ReadOnlySpan<byte> key, ref EntryBuffer buffer, out EntryHeader entry)
+    {
+        Entries.Reader.ReadLocked(GetKey(key).Key, Now, ref buffer, out entry);
+        Meter.AddCopy(buffer.Stored.Length);
     }
 
     /// <inheritdoc/>
@@ -315,20 +323,16 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     /// <inheritdoc/>
     public WriteStatus Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes)
     {
-        if (!TryPeek(source, out EntryMetadata entry)) return WriteStatus.NotFound;
-        if (entry.Attributes.Type is EntryType.String || entry.Length <= MaxResultLength)
-        {
-            return TryRead(source, out _, out ReadOnlySpan<byte> value)
-                ? Set(target, value, attributes)
-                : WriteStatus.NotFound;
-        }
-
+        if (!TryTouch(source, out EntryMetadata entry)) return WriteStatus.NotFound;
+        CacheKey sourceKey = GetKey(source).Key;
         ref DeclaredKey declared = ref BeginWrite(target, entry.Length);
         ulong conflictingVersion = 0;
         while (true)
         {
+            EntryHeader value = Entries.Reader.Peek(sourceKey);
+            if (value.VisibleVersion == 0) return WriteStatus.NotFound;
             var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer);
-            WriteResult result = Entries.Copy(GetKey(source).Key, entry, declared.Key, attributes, options);
+            WriteResult result = Entries.Copy(sourceKey, value, declared.Key, attributes, options, MaxResultLength);
             if (result.Status is not WriteStatus.ConditionFailed) return Record(ref declared, result.Status, options);
             conflictingVersion = result.CurrentVersion;
         }
@@ -420,8 +424,7 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private bool TryConvert(
-        in DeclaredKey key, in EntryHeader header, in EntryAttributes attributes, out EntryMetadata entry)
+    private bool TryConvert(in DeclaredKey key, in EntryHeader header, in EntryBuffer buffer, out EntryMetadata entry)
     {
         bool exists = header.State is EntryState.Found;
         if (IsReadOnly)
@@ -429,16 +432,23 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
             ReadVersion = Math.Max(ReadVersion, exists ? header.Version : Entries.Reader.Removals.Get(key.Key.Hash));
         }
 
-        entry = exists ? new(header.Length, header.Version, attributes) : default;
+        // The usual case has its own assignment, which writes each field in place instead of copying two structs.
+        if (!exists) entry = default;
+        else if (header.PrefixLength > EntryPrefix.MinLength) entry = ConvertWithPrefix(header, buffer);
+        else entry = new(header.Length, header.Version, EntryAttributes.Of(header));
         return exists;
     }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static EntryMetadata ConvertWithPrefix(in EntryHeader header, in EntryBuffer buffer) =>
+        new(header.Length, header.Version, EntryAttributes.Of(header, buffer));
 
     // Reads the start of an entry, and remembers where its value begins.
     private bool TryLocate(scoped ref DeclaredKey key, ref EntryBuffer buffer, out EntryMetadata entry)
     {
         Entries.Reader.ReadLocked(key.Key, Now, ref buffer, out EntryHeader header);
         key.Located = (header.VisibleVersion, header.PrefixLength);
-        return TryConvert(key, header, EntryAttributes.Of(header, buffer), out entry);
+        return TryConvert(key, header, buffer, out entry);
     }
 
     private static WriteStatus Record(ref DeclaredKey key, WriteStatus status, in WriteOptions options)

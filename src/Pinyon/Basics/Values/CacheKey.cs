@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using Pinyon.Store;
 using Pinyon.Values;
@@ -87,7 +88,11 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     internal bool IsUnset => IsEmpty && !Bytes.Equals(Empty.Bytes); // Compares the array's identity.
 
     /// <summary>The key in the form that the store accepts, reusing the precomputed hash.</summary>
-    internal EntryKey StoreKey => new(Bytes.Span, Hash);
+    internal EntryKey StoreKey
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => new(Bytes.Span, Hash);
+    }
 
     /// <summary>Converts a string to a key by encoding it as UTF-8.</summary>
     public static implicit operator CacheKey(string text) => new(text);

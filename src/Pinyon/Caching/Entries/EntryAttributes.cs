@@ -33,17 +33,18 @@ internal readonly record struct EntryAttributes
     /// Returns the attributes of a stored entry. They omit a loader's refresh time, so an entry that is rewritten with
     /// them is no longer reloaded in the background, nor served after it has expired.
     /// </summary>
-    public static EntryAttributes Of(in EntryHeader entry, in EntryBuffer buffer)
+    public static EntryAttributes Of(in EntryHeader entry, in EntryBuffer buffer) =>
+        entry.PrefixLength > EntryPrefix.MinLength ? Of(entry).WithPrefix(buffer.Prefix) : Of(entry);
+
+    /// <summary>Returns the attributes of a stored entry, apart from its content type and tags.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static EntryAttributes Of(in EntryHeader entry) => new()
     {
-        var attributes = new EntryAttributes
-        {
-            ExpiresAt = entry.ExpiresAt,
-            TimeToIdle = entry.TimeToIdle,
-            Flags = entry.Flags,
-            Type = entry.Type,
-        };
-        return entry.PrefixLength > EntryPrefix.MinLength ? attributes.WithPrefix(buffer.Prefix) : attributes;
-    }
+        ExpiresAt = entry.ExpiresAt,
+        TimeToIdle = entry.TimeToIdle,
+        Flags = entry.Flags,
+        Type = entry.Type,
+    };
 
     /// <summary>Returns the attributes that are stored in front of the value.</summary>
     public EntryPrefix ToPrefix() =>

@@ -92,16 +92,26 @@ internal sealed class EntryEditor(
         bool isInPlace = keepsPrefix && writer.TryPatch(key, old, length, ranges, attributes.AddTo(options));
         WriteStatus status = isInPlace
             ? WriteStatus.Stored
-            : Rewrite(key, old, length, ranges, attributes, options, maxBufferLength);
+            : Rewrite(key, old, key, length, ranges, attributes, options, maxBufferLength).Status;
         return Report(key, patch, options, status);
     }
 
-    /// <summary>Stores a copy of a large value under another key, without a buffer.</summary>
-    /// <returns>The result of the write, or <see cref="WriteStatus.TooLarge"/> if both values do not fit.</returns>
+    /// <summary>Stores a copy of an entry's value under a key, which may be the entry's own.</summary>
+    /// <param name="source">The key of the entry.</param>
+    /// <param name="old">The entry, which has been found.</param>
+    /// <param name="target">The key to write.</param>
+    /// <param name="attributes">The attributes of the copy.</param>
+    /// <param name="options">The version of the copy, and the condition for the target.</param>
+    /// <param name="maxBufferLength">The length of the longest value that may be copied outside the store.</param>
+    /// <returns>The result of the write. The condition also fails if the source has changed.</returns>
     public WriteResult Copy(
-        in CacheKey source, in EntryMetadata entry, in CacheKey target, in EntryAttributes attributes,
-        in WriteOptions options) =>
-        CopyInStore(source, target, entry.Version, (int)entry.Length, spareBytes: 0, default, attributes, options);
+        in CacheKey source,
+        in EntryHeader old,
+        in CacheKey target,
+        in EntryAttributes attributes,
+        in WriteOptions options,
+        int maxBufferLength) =>
+        Rewrite(source, old, target, old.Length, ranges: default, attributes, options, maxBufferLength);
 
     /// <summary>
     /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
@@ -163,9 +173,10 @@ internal sealed class EntryEditor(
 
     // Writes a patched copy of a value. A large value is copied within the store, unless the store has no space for
     // both the old and the new value.
-    private WriteStatus Rewrite(
-        in CacheKey key,
+    private WriteResult Rewrite(
+        in CacheKey source,
         in EntryHeader old,
+        in CacheKey target,
         int length,
         PatchRanges ranges,
         in EntryAttributes attributes,
@@ -178,21 +189,18 @@ internal sealed class EntryEditor(
         // A string that grows gets room for further appends. A collection leaves such room within its value.
         bool isAppend = oldVersion != 0 && length > old.Length && attributes.Type is EntryType.String;
         int spareBytes = isAppend && !options.IsReserved ? Math.Min(length / 8, UncommittedEntry.MaxSpareBytes) : 0;
-        WriteStatus status = isLarge
-            ? CopyInStore(key, key, oldVersion, length, spareBytes, ranges, attributes, options).Status
-            : WriteStatus.TooLarge;
-        if (status is not WriteStatus.Stored && isLarge && spareBytes > 0)
+        WriteResult result = isLarge
+            ? CopyInStore(source, target, oldVersion, length, spareBytes, ranges, attributes, options)
+            : new WriteResult(WriteStatus.TooLarge, 0);
+        if (result.Status is not WriteStatus.Stored && isLarge && spareBytes > 0)
         {
-            status = CopyInStore(key, key, oldVersion, length, spareBytes: 0, ranges, attributes, options).Status;
+            result = CopyInStore(source, target, oldVersion, length, spareBytes: 0, ranges, attributes, options);
         }
 
-        if (status is WriteStatus.Stored) return status;
+        if (result.Status is WriteStatus.Stored or WriteStatus.ConditionFailed) return result;
 
-        if (length > maxBufferLength)
-        {
-            bool hasChanged = reader.Peek(key).VisibleVersion != oldVersion;
-            return hasChanged ? WriteStatus.ConditionFailed : status;
-        }
+        var sourceChanged = new WriteResult(WriteStatus.ConditionFailed, 0);
+        if (length > maxBufferLength) return reader.Peek(source).VisibleVersion != oldVersion ? sourceChanged : result;
 
         using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
         byte[] buffer = isLarge ? ByteArrays.Allocate(length) : BytePool.Shared.Rent(length);
@@ -200,14 +208,14 @@ internal sealed class EntryEditor(
         {
             Span<byte> value = buffer.AsSpan(0, length);
             int retained = oldVersion == 0 ? 0 : Math.Min(old.Length, length);
-            if (retained > 0 && !reader.TryReadRange(key, oldVersion, old.PrefixLength, value[..retained]))
+            if (retained > 0 && !reader.TryReadRange(source, oldVersion, old.PrefixLength, value[..retained]))
             {
-                return WriteStatus.ConditionFailed;
+                return sourceChanged;
             }
 
             value[retained..].Clear();
             ranges.ApplyTo(value);
-            return Write(key, value, attributes, options).Status;
+            return Write(target, value, attributes, options);
         }
         finally
         {
