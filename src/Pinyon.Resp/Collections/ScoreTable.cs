@@ -22,7 +22,7 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
 
     private readonly HeapAccount _heap = new() { Budget = keyspace.CollectionBudget, Meter = keyspace.View.Meter };
     private readonly int _maxResultLength = keyspace.View.MaxResultLength;
-    private Member[] _members = [];
+    private ScoredMember[] _members = [];
     private int _memberCount;
     private byte[] _names = [];
     private int _namesLength;
@@ -33,7 +33,7 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
     /// <summary>The number of members that have not been removed.</summary>
     public int Count { get; private set; }
 
-    public ReadOnlySpan<byte> GetName(in Member member) => _names.AsSpan(member.NameStart, member.NameLength);
+    public ReadOnlySpan<byte> GetName(in ScoredMember member) => _names.AsSpan(member.NameStart, member.NameLength);
 
     /// <summary>Allocates the memory for a total number of members.</summary>
     /// <exception cref="CacheException">The command exceeds the memory for collections.</exception>
@@ -54,7 +54,7 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
         ref int slot = ref FindSlot(name);
         if (slot != 0)
         {
-            ref Member member = ref _members[slot - 1];
+            ref ScoredMember member = ref _members[slot - 1];
             member.Score = aggregate(member.Score, score);
             return;
         }
@@ -65,7 +65,7 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
             slot = ref FindSlot(name);
         }
 
-        _members[_memberCount] = new Member(AddName(name), name.Length) { Score = score };
+        _members[_memberCount] = new ScoredMember(AddName(name), name.Length) { Score = score };
         slot = ++_memberCount;
         Count++;
     }
@@ -79,7 +79,7 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
     public void Update(Func<ReadOnlySpan<byte>, double, double?> getScore)
     {
         _heap.Meter.Add(_memberCount);
-        foreach (ref Member member in _members.AsSpan(0, _memberCount))
+        foreach (ref ScoredMember member in _members.AsSpan(0, _memberCount))
         {
             if (member.IsRemoved) continue;
             if (getScore(GetName(member), member.Score) is { } score) member.Score = score;
@@ -88,18 +88,18 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
     }
 
     /// <summary>Returns the members in the order of a sorted set. The table must not be changed afterwards.</summary>
-    public ReadOnlySpan<Member> Sort()
+    public ReadOnlySpan<ScoredMember> Sort()
     {
         Resize(ref _slots, length: 0);
         int count = 0;
-        foreach (Member member in _members.AsSpan(0, _memberCount))
+        foreach (ScoredMember member in _members.AsSpan(0, _memberCount))
         {
             if (!member.IsRemoved) _members[count++] = member;
         }
 
         _heap.Meter.Add((long)StepCost * count * int.Log2(count));
         _heap.Meter.AddCopy((long)_namesLength * int.Log2(count));
-        Span<Member> members = _members.AsSpan(0, count);
+        Span<ScoredMember> members = _members.AsSpan(0, count);
         members.Sort(Compare);
         return members;
     }
@@ -112,11 +112,11 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
         _heap.Clear();
     }
 
-    private int Compare(Member left, Member right) => left.Score == right.Score
+    private int Compare(ScoredMember left, ScoredMember right) => left.Score == right.Score
         ? GetName(left).SequenceCompareTo(GetName(right))
         : left.Score.CompareTo(right.Score);
 
-    private void Remove(ref Member member)
+    private void Remove(ref ScoredMember member)
     {
         if (!member.IsRemoved) Count--;
         member.Score = double.NaN;
@@ -159,7 +159,7 @@ internal sealed class ScoreTable(Keyspace keyspace) : IDisposable
 
     /// <summary>A score, and the position of the name that <see cref="GetName"/> returns.</summary>
     [StructLayout(LayoutKind.Auto)]
-    public record struct Member(int NameStart, int NameLength)
+    public record struct ScoredMember(int NameStart, int NameLength)
     {
         public double Score { get; set; }
 

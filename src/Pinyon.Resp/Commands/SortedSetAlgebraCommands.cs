@@ -46,7 +46,7 @@ internal static class SortedSetAlgebraCommands
             combiner.Combine(result);
             ScoreLayout layout = GetLayout(combiner.WithScores, reply);
             WriteHeader(result.Count, layout, reply);
-            foreach (ScoreTable.Member member in result.Sort())
+            foreach (ScoreTable.ScoredMember member in result.Sort())
             {
                 WriteMember(result.GetName(member), member.Score, layout, keyspace, reply);
             }
@@ -76,7 +76,7 @@ internal static class SortedSetAlgebraCommands
             using (var table = new ScoreTable(keyspace))
             {
                 combiner.Combine(table);
-                foreach (ScoreTable.Member member in table.Sort())
+                foreach (ScoreTable.ScoredMember member in table.Sort())
                 {
                     result.Append(table.GetName(member), Scores.Normalize(member.Score));
                 }
