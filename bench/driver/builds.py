@@ -17,6 +17,8 @@ COMMAND = ROOT / "artifacts" / "native" / "pinyon"
 GROUPCACHE = ARTIFACTS / "groupcache"
 HIT_RATES = ROOT / "bench/Pinyon.HitRates" / RELEASE / "Pinyon.HitRates.dll"
 MINIMAL_APP = ROOT / "bench/Pinyon.MinimalApp" / RELEASE / "Pinyon.MinimalApp.dll"
+PRECOMPILED_LIBRARIES = ("Pinyon.dll", "Pinyon.AspNetCore.dll", "Pinyon.Peering.dll", "Pinyon.Store.dll",
+                         "Pinyon.EntityFrameworkCore.dll", "Pinyon.EntityFrameworkCore.PostgreSql.dll")
 
 
 @dataclass(frozen=True)
@@ -64,7 +66,7 @@ def precompiled(application):
     """Returns a copy of an application in which Pinyon's libraries are precompiled, as in the release packages."""
     copy = ARTIFACTS / "precompiled" / application.stem
     shutil.copytree(application.parent, copy, dirs_exist_ok=True)
-    for name in ("Pinyon.dll", "Pinyon.AspNetCore.dll", "Pinyon.Peering.dll", "Pinyon.Store.dll"):
+    for name in filter(lambda name: (copy / name).exists(), PRECOMPILED_LIBRARIES):
         library = ROOT / "artifacts/precompiled/current" / name
         if not library.exists() or library.stat().st_mtime < (copy / name).stat().st_mtime:
             raise RuntimeError(f"{library} is missing or outdated. Run: ./build.sh precompile")

@@ -125,8 +125,8 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
         Every cache has its default settings, except that all entries live for an hour. Pinyon therefore limits its
         memory and has a replica of each session, while the alternatives limit neither L1 nor Redis, and have no
         replica. Because the processes share cores, all run with workstation GC, and without profile-guided compilation
-        or thread-pool spinning. Pinyon's core libraries are precompiled, as in its packages. A relay adds a round trip
-        of {shop_deployment.ROUND_TRIP_MS} ms between the instances, Redis and PostgreSQL.
+        or thread-pool spinning. Pinyon's libraries are precompiled, as in its packages. A relay adds a round trip of
+        {shop_deployment.ROUND_TRIP_MS} ms between the instances, Redis and PostgreSQL.
 
         The shops run at the same time, each with its own database, and take turns to receive the same requests. The
         cold start and the kill have three rounds, and the other compared phases five. Counts are per round, and the two

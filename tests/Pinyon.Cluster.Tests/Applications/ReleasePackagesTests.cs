@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using System.Reflection.PortableExecutable;
 using Pinyon.TestKit;
 
@@ -45,6 +46,25 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
         {
             using var image = new PEReader(File.OpenRead(assembly));
             image.PEHeaders.CorHeader!.ManagedNativeHeaderDirectory.Size.ShouldBePositive(assembly);
+        }
+    }
+
+    [Theory]
+    [InlineData("Pinyon.EntityFrameworkCore")]
+    [InlineData("Pinyon.EntityFrameworkCore.PostgreSql")]
+    public void An_integration_with_a_database_is_precompiled_for_three_platforms(string name)
+    {
+        using ZipArchive package = ZipFile.OpenRead(Directory.GetFiles(application.Feed, $"{name}.?.*.nupkg").Single());
+
+        foreach (string platform in (string[])["linux-x64", "linux-arm64", "win-x64"])
+        {
+            string path = $"runtimes/{platform}/lib/net10.0/{name}.dll";
+            using Stream file = package.GetEntry(path).ShouldNotBeNull(path).Open();
+            var content = new MemoryStream();
+            file.CopyTo(content);
+            content.Position = 0;
+            using var image = new PEReader(content);
+            image.PEHeaders.CorHeader!.ManagedNativeHeaderDirectory.Size.ShouldBePositive(platform);
         }
     }
 
