@@ -43,8 +43,9 @@ SHORT_TURNS = 5
 # The short form has no time for tiered compilation, so the runtime optimizes each method at its first call.
 OPTIMIZE_AT_ONCE = {"DOTNET_TieredCompilation": "0"}
 
-CREATE_TABLE = """CREATE TABLE "Products" ("Id" integer PRIMARY KEY, "Price" numeric NOT NULL, "Text" text NOT NULL);
-    INSERT INTO "Products" SELECT id, 1, '' FROM generate_series(1, 101) AS id"""
+CREATE_TABLE = """CREATE TABLE "Products" (
+        "Id" integer PRIMARY KEY, "Category" integer NOT NULL, "Price" numeric NOT NULL, "Text" text NOT NULL);
+    INSERT INTO "Products" SELECT id, 1, 1, '' FROM generate_series(1, 101) AS id"""
 
 
 @dataclass(frozen=True)

@@ -166,8 +166,9 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
     render_shop_phase(page, data, "kill", f"""
         **A cache process is killed.** Each round kills Redis, or the oldest instance with an embedded cache, and starts
         a new process {shop_deployment.RESTART_SECONDS} seconds later. This is not equal work. Pinyon loses an instance,
-        which the client skips like a load balancer, and a third of its pages. The others keep their instances
-        and their L1, but lose all of Redis, which a replica would prevent at the cost of more processes.""")
+        which the client then skips like a load balancer, the requests that were already sent to it, and a third of its
+        pages. The others keep their instances and their L1, but lose all of Redis, which a replica would prevent at the
+        cost of more processes.""")
     page.prose(f"""
         **Another program changes the prices.** For {shop.PSQL_SECONDS} seconds, all shops at once receive
         {shop.PSQL_REQUESTS_PER_SECOND} requests per second, and `psql` makes the price changes. Only Pinyon notices
