@@ -14,10 +14,13 @@ namespace Pinyon.EntityFrameworkCore;
 
 /// <summary>
 /// A reader that shows its rows to the factory that runs the query, and reports the changes of a raw query that writes.
-/// EF Core reuses a reader for later executions of its command.
+/// It passes the last result of a save to its probe. EF Core reuses a reader for later executions of its command.
 /// </summary>
 internal sealed class ObservedReader : RelationalDataReader
 {
+    /// <summary>The probe whose result follows those of the current execution, or null.</summary>
+    private CommitProbe? _probe;
+
     /// <summary>The factory's record of the current execution, or null outside factories.</summary>
     public FactoryRead? FactoryRead { get; set; }
 
@@ -27,6 +30,8 @@ internal sealed class ObservedReader : RelationalDataReader
     /// <summary>The factory's use of the context, which ends with this reader, or null outside factories.</summary>
     public ResourceUse? Use { get; set; }
 
+    private bool NeedsFinish => FactoryRead is not null || Changes is not null || _probe is not null;
+
     public override void Initialize(
         IRelationalConnection relationalConnection,
         DbCommand command,
@@ -35,6 +40,7 @@ internal sealed class ObservedReader : RelationalDataReader
         IRelationalCommandDiagnosticsLogger? logger)
     {
         base.Initialize(relationalConnection, command, reader, commandId, logger);
+        _probe = logger is CommandObserver { Probe: { } probe } && probe.Awaits(command) ? probe : null;
         TableAccountant.OnAnswer(relationalConnection);
     }
 
@@ -60,7 +66,7 @@ internal sealed class ObservedReader : RelationalDataReader
         using ResourceUse? use = TakeUse();
         try
         {
-            if (FactoryRead is not null || Changes is not null) FinishAsync(isAsync: false).ThrowIfFailed();
+            if (NeedsFinish) FinishAsync(isAsync: false).ThrowIfFailed();
         }
         finally
         {
@@ -69,7 +75,7 @@ internal sealed class ObservedReader : RelationalDataReader
     }
 
     public override ValueTask DisposeAsync() =>
-        FactoryRead is null && Changes is null && Use is null ? base.DisposeAsync() : FinishAndDisposeAsync();
+        !NeedsFinish && Use is null ? base.DisposeAsync() : FinishAndDisposeAsync();
 
     private ResourceUse? TakeUse()
     {
@@ -93,7 +99,7 @@ internal sealed class ObservedReader : RelationalDataReader
         using ResourceUse? use = TakeUse();
         try
         {
-            if (FactoryRead is not null || Changes is not null) await FinishAsync(isAsync: true);
+            if (NeedsFinish) await FinishAsync(isAsync: true);
         }
         finally
         {
@@ -107,10 +113,13 @@ internal sealed class ObservedReader : RelationalDataReader
     {
         FactoryRead? read = FactoryRead;
         ChangeSet? changes = Changes;
+        CommitProbe? probe = _probe;
         FactoryRead = null;
         Changes = null;
+        _probe = null;
         try
         {
+            if (probe is not null) await probe.FinishAsync(DbDataReader, isAsync);
             if (isAsync) await CloseAsync();
             else Close();
         }

@@ -100,6 +100,38 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
         (await shop.ReadPriceAsync(1), await shop.ReadPriceAsync(1, instance: 1)).ShouldBe((expected, expected));
     }
 
+    [Theory]
+    [InlineData("CREATE TABLE added (id int)", true)]
+    [InlineData("""ALTER TABLE "Brands" RENAME "Rank" TO other""", true)]
+    [InlineData("""ALTER TABLE "Brands" ENABLE ROW LEVEL SECURITY""", true)]
+    [InlineData("CREATE OR REPLACE VIEW one AS SELECT 2 AS n", true)]
+    [InlineData("""ALTER TABLE "Brands" DISABLE TRIGGER reprice""", true)]
+    [InlineData("""ALTER POLICY open ON "Brands" USING (false)""", true)]
+    [InlineData("ALTER TABLE child NO INHERIT parent", true)]
+    [InlineData("ALTER FUNCTION reprice STABLE", true)]
+    [InlineData("ALTER TYPE mood RENAME VALUE 'good' TO 'fine'", true)]
+    [InlineData("ALTER SCHEMA spare RENAME TO other", true)]
+    [InlineData("""CREATE INDEX ON "Brands" ("Rank")""", false)]
+    [InlineData("CREATE TEMPORARY TABLE scratch (id int)", false)]
+    public async Task The_next_reading_finds_each_change_of_the_catalog_that_can_affect_a_result(
+        string sql, bool affectsResults)
+    {
+        await using Shop shop = await StartAsync(setup: $"""
+            {Trigger} CREATE TRIGGER reprice AFTER UPDATE ON "Brands" EXECUTE FUNCTION reprice();
+            CREATE VIEW one AS SELECT 1 AS n; CREATE POLICY open ON "Brands" USING (true); CREATE SCHEMA spare;
+            CREATE TABLE parent (id int); CREATE TABLE child () INHERITS (parent); CREATE TYPE mood AS ENUM ('good')
+            """);
+        TableStamp before = shop.GetMonitor().Positions!.FindTable("products")!.Value;
+        await using var other = new NpgsqlConnection($"{_connection};Pooling=false");
+        await other.OpenAsync();
+
+        await other.ExecuteAsync(sql);
+        await shop.ReadCountersAsync();
+
+        TableStamp after = shop.GetMonitor().Positions!.FindTable("products")!.Value;
+        (after.Table != before.Table).ShouldBe(affectsResults);
+    }
+
     [Fact]
     public async Task A_foreign_change_costs_only_its_table_and_the_cluster_removes_that_about_once()
     {
@@ -248,7 +280,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
     {
         await using Shop shop = await StartAsync();
         DatabaseMonitor monitor = shop.GetMonitor();
-        await ExecuteAsync(_connection, "DROP EXTENSION plpgsql CASCADE");
+        await ExecuteAsync(_connection, "ALTER FUNCTION pg_stat_get_xact_tuples_inserted RENAME TO hidden");
 
         await Wait.UntilAsync(async () =>
         {
@@ -273,7 +305,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
 
         await Should.ThrowAsync<DbUpdateConcurrencyException>(() => missing.SaveChangesAsync());
         await Should.ThrowAsync<DbUpdateException>(() => deferred.SaveChangesAsync());
-        await ExecuteAsync(_connection, "ALTER FUNCTION pg_stat_get_xact_tuples_inserted RENAME TO hidden");
+        await ExecuteAsync(_connection, "DROP EXTENSION plpgsql CASCADE");
 
         (await valid.SaveChangesAsync(), await valid.Reviews.CountAsync()).ShouldBe((1, 1));
     }
@@ -368,6 +400,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
     [InlineData("role without rights")]
     [InlineData("several hosts")]
     [InlineData("data source")]
+    [InlineData("repeatable read")]
     public async Task Accounting_works_in_other_set_ups(string setUp)
     {
         await using var server = new TestDatabase("postgres") { PostgresFolder = TestDatabase.Postgres18 };
@@ -382,6 +415,7 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
             "PgBouncer" => await pooler.StartAsync(),
             "role without rights" => $"{_connection};Username={role}",
             "several hosts" => $"{_connection};Host=127.0.0.1,localhost;Target Session Attributes=primary",
+            "repeatable read" => $@"{_connection};Options=-c default_transaction_isolation=repeatable\ read",
             _ => _connection,
         };
         await using var source = NpgsqlDataSource.Create(own);
@@ -488,6 +522,28 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
             await shop.ReadCountersAsync();
             return shop.GetMonitor().IsFollowed("Products");
         });
+    }
+
+    [Fact]
+    public async Task A_save_logs_no_marker_for_the_listener_if_a_role_may_not_do_that()
+    {
+        await using Shop shop = await StartAsync(
+            setup: "CREATE PUBLICATION pinyon FOR ALL TABLES",
+            configure: pinyon => pinyon.AddPostgreSqlListener<ShopContext>());
+        string role = $"{new NpgsqlConnectionStringBuilder(_connection).Database}_user";
+        await ExecuteAsync(_connection, $"""
+            CREATE ROLE {role} LOGIN PASSWORD '{TestDatabase.Password}'; GRANT ALL ON "Products" TO {role};
+            REVOKE ALL ON FUNCTION pg_logical_emit_message(bool, text, text) FROM PUBLIC
+            """);
+        shop.GetMonitor().OnFailedProbe();
+        await shop.ReadCountersAsync();
+        await Wait.UntilAsync(() => shop.GetMonitor().FindListenerMarkers().Length > 0);
+        await using var db = new ShopContext(shop.Get<DbContextOptions<ShopContext>>());
+        db.Database.SetConnectionString($"{_connection};Username={role};Pooling=false");
+
+        db.Attach(new Product { Id = 1 }).Entity.Cents = 7;
+
+        (await db.SaveChangesAsync()).ShouldBe(1);
     }
 
     [Fact]

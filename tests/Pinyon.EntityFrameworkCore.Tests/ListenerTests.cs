@@ -116,8 +116,10 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
             shop.ReadAsync($"keywords:{id}", db => db.Keywords.Count(k => k.ProductId == id && k.Name != "hidden"));
     }
 
-    [Fact]
-    public async Task The_listener_skips_a_reported_save_but_not_one_whose_report_never_comes()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_listener_skips_a_reported_save_but_not_one_whose_report_never_comes(bool hasValues)
     {
         await using Shop shop = await StartListeningAsync();
         int number = 0;
@@ -128,7 +130,9 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
             string marker = await WaitForMarkerAsync(shop);
             int removedTags = shop.RemovedTags;
             await using ShopContext db = shop.Open();
-            db.Attach(new Category { Id = 1 }).Entity.Rank = ++number;
+            number++;
+            if (hasValues) db.Attach(new Category { Id = 1 }).Entity.Rank = number;
+            else db.Add(new Follower { BrandId = 1, Person = number });
             await db.SaveChangesAsync();
             await ReadColorAsync();
 
@@ -137,9 +141,11 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
                 UPDATE "Labels" SET "Color" = {number} WHERE "Id" = '{Label.IdOf(1)}'
                 """);
 
-            // Each change has the tags of any table, any row, its row and its value.
-            await Wait.UntilAsync(async () => await ReadColorAsync() == number && shop.RemovedTags >= removedTags + 8);
-            return shop.RemovedTags == removedTags + 8;
+            // Each change has the tags of any table, any row, its row and its value. Instead of a value, a follower has
+            // those of any value and of both parts of its key.
+            int expected = removedTags + (hasValues ? 8 : 10);
+            await Wait.UntilAsync(async () => await ReadColorAsync() == number && shop.RemovedTags >= expected);
+            return shop.RemovedTags == expected;
         });
 
         Task<int> ReadColorAsync() => shop.ReadAsync("color", db => db.Labels.Find(Label.IdOf(1))!.Color);

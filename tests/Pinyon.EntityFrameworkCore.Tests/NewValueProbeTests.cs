@@ -1,7 +1,10 @@
 using System.Collections.Concurrent;
+using System.Data.Common;
 using System.Diagnostics;
 using Dapper;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Npgsql;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.TestKit.Processes;
 using static Pinyon.EntityFrameworkCore.Tests.AccountedShop;
 
@@ -22,6 +25,7 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
     [InlineData("stub")]
     [InlineData("synchronous")]
     [InlineData("insert")]
+    [InlineData("generated key")]
     [InlineData("generated keys")]
     [InlineData("many tables")]
     [InlineData("many batches")]
@@ -30,6 +34,8 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
     [InlineData("other model")]
     [InlineData("trigger")]
     [InlineData("unusual columns")]
+    [InlineData("several schemas")]
+    [InlineData("PostgreSQL 18")]
     [InlineData("prepared")]
     [InlineData("PgBouncer")]
     public async Task A_save_reaches_exactly_the_lists_of_its_new_values_without_a_further_command(string how)
@@ -45,8 +51,13 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
                 ALTER TABLE "Offers" ADD gone int, ADD "it's (a, b)" amount DEFAULT -1, ADD loop bigint, ADD mood mood;
                 ALTER TABLE "Offers" DROP gone
                 """,
+            ["several schemas"] =
+                """CREATE SCHEMA tenant; CREATE TABLE tenant."Offers" (LIKE "Offers" INCLUDING ALL)""",
         };
-        _connection = await postgres.NewDatabaseAsync(how is "prepared" ? "Max Auto Prepare=20" : "");
+        await using var newest = new TestDatabase("postgres") { PostgresFolder = TestDatabase.Postgres18 };
+        _connection = how is "PostgreSQL 18"
+            ? await StartServerAsync(newest)
+            : await postgres.NewDatabaseAsync(how is "prepared" ? "Max Auto Prepare=20" : "");
         await using var pooler = new PgBouncer(new NpgsqlConnectionStringBuilder(_connection), commitMode: "local");
         string own = how is "PgBouncer" ? await pooler.StartAsync() : _connection;
         await using Shop shop = await StartAsync(
@@ -71,14 +82,15 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
     [Theory]
     [InlineData("""ALTER TABLE "Offers" ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON "Offers" USING ("Shelf" = 2)""")]
     [InlineData("""ALTER TABLE "Offers" DROP CONSTRAINT "PK_Offers" CASCADE""")]
-    public async Task A_save_does_not_read_its_rows_itself_if_that_could_scan_their_table(string setup)
+    [InlineData("""ALTER TABLE "Offers" ADD "back\slash" int""")]
+    public async Task A_save_does_not_read_its_rows_itself_if_that_could_scan_their_table_or_fail(string setup)
     {
         await using Shop shop = await StartAsync($"""ALTER TABLE "Offers" ALTER "Id" RESTART 20; {setup}""");
         int count = await CountExpensiveAsync(shop, shelf: 2);
 
         string[] commands = await TraceAsync(() => SaveAsync(shop, "generated keys", round: 1));
 
-        commands.ShouldAllBe(sql => !sql.Contains("pinyon_keys"));
+        commands.ShouldAllBe(sql => !sql.Contains("query_to_xml"));
         (await CountExpensiveAsync(shop, shelf: 2)).ShouldBeGreaterThan(count);
     }
 
@@ -128,11 +140,42 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
     [InlineData("ADD extra int", "DROP extra")]
     [InlineData("""RENAME "Shelf" TO other""", """RENAME other TO "Shelf" """)]
     [InlineData("""ADD "odd $pinyon$ '""name" int""", "ADD extra text")]
+    [InlineData("""DROP "Shelf" """, """ADD gone int; ALTER TABLE "Offers" DROP gone, ADD "Shelf" int DEFAULT 2""")]
+    [InlineData("""ALTER "Shelf" TYPE oid""", """ALTER "Shelf" TYPE int""")]
+    [InlineData("ADD extra int", "ALTER extra TYPE text")]
+    [InlineData("ADD extra int", """RENAME TO old; CREATE VIEW "Offers" AS SELECT * FROM old""")]
+    [InlineData("""DROP "Shelf" """, """
+        RENAME TO old; CREATE TABLE "Offers" AS SELECT *, 2 AS "Shelf" FROM old
+        """)]
     public async Task A_row_enters_its_list_although_the_columns_have_changed_since_the_last_reading(
         string before, string after)
     {
         await using Shop shop = await StartAsync($"""ALTER TABLE "Offers" {before}""");
+        DatabasePositions? latest = shop.GetMonitor().Positions;
         await ExecuteAsync(_connection, $"""ALTER TABLE "Offers" {after}""");
+        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(0);
+        shop.GetMonitor().Positions.ShouldBeSameAs(latest);
+
+        await SaveAsync(shop, "other model", round: 1);
+
+        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(1);
+    }
+
+    [Theory]
+    [InlineData("SELECT", """ALTER TABLE "Offers" ADD "Shelf" int DEFAULT 2""")]
+    [InlineData("SELECT", """
+        ALTER TABLE "Offers" ADD gone int; ALTER TABLE "Offers" DROP gone, ADD "Shelf" int DEFAULT 2
+        """)]
+    [InlineData(
+        """ALTER TABLE "Offers" ADD share int GENERATED ALWAYS AS (1 / ("Cents" - 999)), ADD "Shelf" int DEFAULT 2""",
+        "SELECT")]
+    public async Task A_row_enters_its_list_despite_new_or_failing_virtual_columns_in_PostgreSQL_18(
+        string before, string after)
+    {
+        await using var newest = new TestDatabase("postgres") { PostgresFolder = TestDatabase.Postgres18 };
+        _connection = await StartServerAsync(newest);
+        await using Shop shop = await StartAsync($"""ALTER TABLE "Offers" DROP "Shelf"; {before}""", _ => { });
+        await ExecuteAsync(_connection, after);
         (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(0);
 
         await SaveAsync(shop, "other model", round: 1);
@@ -141,7 +184,173 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_table_without_values_is_not_read_and_its_row_still_enters_the_list_of_a_new_column(
+        bool isInTransaction)
+    {
+        _connection = await postgres.NewDatabaseAsync();
+        await using Shop shop = await Shop.StartAsync(_connection, configure: pinyon =>
+        {
+            AddClock(pinyon);
+            pinyon.AddEntityFrameworkCore<SaleContext>();
+            pinyon.Services.AddDbContextFactory<SaleContext>(
+                options => options.UseNpgsql(_connection).AllowManyConfigurations());
+        });
+        await ExecuteAsync(
+            _connection, """ALTER TABLE "Offers" DROP "Cents", DROP "Shelf", DROP "BrandId", DROP "LabelId" """);
+        await EndSessionsAsync(_connection);
+        await WaitForFirstReadingAsync(shop);
+        await ExecuteAsync(_connection, """ALTER TABLE "Offers" ADD "Shelf" int DEFAULT 2""");
+        (await CountSalesAsync()).ShouldBe(0);
+        await using SaleContext db = shop.Get<IDbContextFactory<SaleContext>>().CreateDbContext();
+        db.Update(new Sale { Id = 1, SaleEnds = DateTime.UnixEpoch.AddDays(1) });
+
+        string[] commands = await TraceAsync(async () =>
+        {
+            if (isInTransaction) await db.Database.BeginTransactionAsync();
+            await db.SaveChangesAsync();
+            if (isInTransaction) await db.Database.CommitTransactionAsync();
+        });
+
+        commands.Where(sql => !sql.Contains("SAVEPOINT")).ShouldHaveSingleItem().ShouldNotContain("query_to_xml");
+        (await CountSalesAsync()).ShouldBe(1);
+        shop.GetNotices().ShouldBeEmpty();
+
+        Task<int> CountSalesAsync() => shop.ReadAsync("sales", own => own.Offers
+            .Where(offer => offer.Shelf == 2 && offer.SaleEnds > DateTime.UnixEpoch)
+            .Select(offer => offer.Id).ToList().Count);
+    }
+
+    [Fact]
+    public async Task An_insert_succeeds_although_the_type_of_its_key_has_just_changed()
+    {
+        await using Shop shop = await StartAsync();
+        await ExecuteAsync(_connection, """
+            ALTER TABLE "Offers" ALTER "Id" DROP IDENTITY; ALTER TABLE "Offers" ALTER "Id" TYPE text
+            """);
+
+        await SaveAsync(shop, "insert", round: 1);
+
+        await using ShopContext db = shop.OpenUnobserved();
+        (await db.Offers.CountAsync(offer => offer.Cents > 900)).ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task A_save_returns_its_values_again_after_the_reading_of_a_rewritten_table()
+    {
+        await using Shop shop = await StartAsync();
+        await ExecuteAsync(_connection, """CLUSTER "Offers" USING "PK_Offers" """);
+        await shop.ReadCountersAsync();
+
+        string[] commands = await TraceAsync(() => SaveAsync(shop, "stub", round: 1));
+
+        commands.ShouldHaveSingleItem().ShouldContain("query_to_xml");
+    }
+
+    [Theory]
+    [InlineData("REVOKE ALL ON FUNCTION query_to_xml FROM PUBLIC")]
+    [InlineData("""
+        ALTER FUNCTION query_to_xml RENAME TO hidden;
+        CREATE FUNCTION pg_catalog.query_to_xml(query text, nulls bool, tableforest bool, targetns text)
+        RETURNS xml LANGUAGE plpgsql AS 'BEGIN RAISE feature_not_supported; END'
+        """)]
+    public async Task A_save_reads_its_rows_after_the_commit_if_the_server_lacks_XML_or_forbids_it(string restriction)
+    {
+        _connection = await postgres.NewDatabaseAsync();
+        await using Shop shop = await Shop.StartAsync(_connection, configure: AddClock);
+        await ExecuteAsync(_connection, restriction);
+        await EndSessionsAsync(_connection);
+        await shop.ReadCountersAsync();
+        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(0);
+
+        string[] commands = await TraceAsync(() => SaveAsync(shop, "stub", round: 1));
+
+        commands.ShouldAllBe(sql => !sql.Contains("query_to_xml"));
+        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(1);
+        shop.GetNotices().ShouldBeEmpty();
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("tenant")]
+    public async Task A_model_with_a_schema_returns_its_values_and_can_be_directed_to_another_schema(string target)
+    {
+        _connection = await postgres.NewDatabaseAsync();
+        string role = $"{new NpgsqlConnectionStringBuilder(_connection).Database}_user";
+        await using Shop shop = await Shop.StartAsync(_connection, configure: pinyon =>
+        {
+            AddClock(pinyon);
+            pinyon.AddEntityFrameworkCore<SchemaContext>();
+            pinyon.Services.AddDbContextFactory<SchemaContext>(options => options
+                .UseNpgsql($"{_connection};Username={role}").AllowManyConfigurations()
+                .AddInterceptors(target is "" ? [] : [new SchemaReplacer(target)]));
+        });
+        await ExecuteAsync(_connection, $"""
+            CREATE SCHEMA "it's"; CREATE TABLE "it's".notes ("Id" int PRIMARY KEY, "Cents" int);
+            CREATE SCHEMA tenant; CREATE TABLE tenant.notes ("Id" int PRIMARY KEY, "Cents" int);
+            CREATE ROLE {role} LOGIN PASSWORD '{TestDatabase.Password}';
+            GRANT ALL ON "it's".notes, tenant.notes TO {role};
+            GRANT USAGE ON SCHEMA "{(target is "" ? "it's" : target)}" TO {role}
+            """);
+        await shop.ReadCountersAsync();
+        await using SchemaContext db = shop.Get<IDbContextFactory<SchemaContext>>().CreateDbContext();
+        db.Add(new PriceRow { Id = 1, Cents = 5 });
+
+        string[] commands = await TraceAsync(() => db.SaveChangesAsync());
+
+        commands.Count(sql => sql.Contains("notes")).ShouldBe(target is "" ? 1 : 2);
+        shop.GetNotices().Contains("unknown_values notes").ShouldBe(target is not "");
+    }
+
+    [Theory]
+    [InlineData("generated key")]
+    [InlineData("synchronous")]
+    public async Task A_save_that_returns_columns_gets_no_warning_about_a_further_result(string how)
+    {
+        ConcurrentQueue<string> warnings = [];
+        WarningBehavior behavior = how is "synchronous" ? WarningBehavior.Log : WarningBehavior.Throw;
+        _connection = await postgres.NewDatabaseAsync();
+        await using Shop shop = await StartAsync("""ALTER TABLE "Offers" ALTER "Id" RESTART 20""", options => options
+            .LogTo(warnings.Enqueue, [RelationalEventId.UnexpectedTrailingResultSetWhenSaving])
+            .ConfigureWarnings(each => each.Default(behavior)));
+        await using ShopContext db = shop.Open();
+        Offer offer = db.Add(CreateExpensive(id: 0)).Entity;
+
+        string[] commands = await TraceAsync(
+            () => how is "synchronous" ? Task.FromResult(db.SaveChanges()) : db.SaveChangesAsync());
+
+        (offer.Id, commands.Length, warnings.Count).ShouldBe((20, 1, 0));
+        shop.GetNotices().ShouldBeEmpty();
+    }
+
+    [Theory]
+    [InlineData("generated key")]
+    [InlineData("stub")]
+    [InlineData("synchronous")]
+    [InlineData("ExecuteUpdate")]
+    public async Task A_write_fails_if_its_commit_times_out_after_its_last_result(string how)
+    {
+        // The notice makes the server send the results that it has so far.
+        _connection = await postgres.NewDatabaseAsync();
+        await using Shop shop = await StartAsync(
+            """
+            ALTER TABLE "Offers" ALTER "Id" RESTART 20;
+            CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql
+                AS $$BEGIN RAISE INFO 'committing'; PERFORM pg_sleep(600); RETURN NULL; END$$;
+            CREATE CONSTRAINT TRIGGER stall AFTER INSERT OR UPDATE ON "Offers" INITIALLY DEFERRED
+                FOR EACH ROW EXECUTE FUNCTION stall()
+            """,
+            options => options.UseNpgsql(npgsql => npgsql.CommandTimeout(1)));
+
+        Exception? error = await Record.ExceptionAsync(() => SaveAsync(shop, how, round: 1));
+
+        error.ShouldNotBeNull().ToString().ShouldContain(nameof(TimeoutException));
+    }
+
+    [Theory]
     [InlineData("""REVOKE SELECT ON "Offers" FROM {0}""")]
+    [InlineData("""REVOKE SELECT ON "Offers" FROM {0}; GRANT SELECT ("Id") ON "Offers" TO {0}""")]
     [InlineData("""
         ALTER TABLE "Offers" ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON "Offers" FOR INSERT WITH CHECK (true)
         """)]
@@ -153,7 +362,6 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
             CREATE ROLE {role} LOGIN PASSWORD '{TestDatabase.Password}'; GRANT ALL ON "Offers" TO {role};
             {restriction.Replace("{0}", role)}
             """);
-        await shop.ReadCountersAsync();
         await using var db = new ShopContext(shop.Get<DbContextOptions<ShopContext>>());
         db.Database.SetConnectionString($"{_connection};Username={role}");
         await db.Database.OpenConnectionAsync();
@@ -225,8 +433,8 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         if (how is "open connection") await db.Database.OpenConnectionAsync();
         switch (how)
         {
-            case "insert":
-                db.Add(CreateExpensive(10 + round));
+            case "insert" or "generated key":
+                db.Add(CreateExpensive(how is "insert" ? 10 + round : 0));
                 break;
             case "generated keys":
                 db.AddRange(CreateExpensive(id: 0), CreateExpensive(id: 0));
@@ -253,6 +461,23 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         _ = how is "synchronous" ? db.SaveChanges() : await db.SaveChangesAsync();
         if (how is "open connection") await db.Database.CloseConnectionAsync();
     }
+
+    private static async Task<string> StartServerAsync(TestDatabase server)
+    {
+        await server.StartAsync();
+        return $"{server.Connection};Database=new";
+    }
+
+    // Unlike ReadCountersAsync, this leaves no further reading behind, which could see the test's next change.
+    private static Task WaitForFirstReadingAsync(Shop shop)
+    {
+        DatabaseMonitor monitor = shop.GetMonitor();
+        return Wait.UntilAsync(() => monitor.SharedAt > 0);
+    }
+
+    // No entry ages, so none is reloaded because of the machine's speed.
+    private static void AddClock(PinyonBuilder pinyon) =>
+        pinyon.Services.AddSingleton<TimeProvider>(new FakeTimeProvider());
 
     // Returns the commands that an action sends in its own async flow.
     private static async Task<string[]> TraceAsync(Func<Task> action)
@@ -283,13 +508,43 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         if (configure is null) _connection = await postgres.NewDatabaseAsync();
         Shop shop = await Shop.StartAsync(_connection, configure: pinyon =>
         {
-            // No entry ages, so none is reloaded because of the machine's speed.
-            pinyon.Services.AddSingleton<TimeProvider>(new FakeTimeProvider());
+            AddClock(pinyon);
             pinyon.Services.ConfigureDbContext<ShopContext>(options => configure?.Invoke(options));
         });
         await ExecuteAsync(_connection, setup);
         await EndSessionsAsync(_connection);
-        await shop.ReadCountersAsync();
+        await WaitForFirstReadingAsync(shop);
         return shop;
+    }
+
+    private sealed class SchemaContext(DbContextOptions<SchemaContext> options) : DbContext(options)
+    {
+        protected override void OnModelCreating(ModelBuilder modelBuilder) =>
+            modelBuilder.Entity<PriceRow>().ToTable("notes", "it's");
+    }
+
+    private sealed class SaleContext(DbContextOptions<SaleContext> options) : DbContext(options)
+    {
+        public DbSet<Sale> Offers => Set<Sale>();
+    }
+
+    private sealed class Sale
+    {
+        public int Id { get; set; }
+
+        public DateTime SaleEnds { get; set; }
+    }
+
+    private sealed class SchemaReplacer(string schema) : DbCommandInterceptor
+    {
+        public override ValueTask<InterceptionResult<DbDataReader>> ReaderExecutingAsync(
+            DbCommand command,
+            CommandEventData eventData,
+            InterceptionResult<DbDataReader> result,
+            CancellationToken cancellationToken = default)
+        {
+            command.CommandText = command.CommandText.Replace("it's", schema);
+            return new(result);
+        }
     }
 }

@@ -152,7 +152,7 @@ internal sealed record Relation(uint Id, string Name, RelationKind Kind)
 
     public bool HasDeferrableTrigger { get; init; }
 
-    /// <summary>The columns of a table, in their order.</summary>
+    /// <summary>The columns of a table in their order, including the dropped ones.</summary>
     public List<CatalogColumn> Columns { get; } = [];
 
     /// <summary>The partitions, and the tables that inherit from this one.</summary>
@@ -169,10 +169,13 @@ internal sealed record Relation(uint Id, string Name, RelationKind Kind)
 
 /// <summary>A column of a <see cref="Relation"/>.</summary>
 /// <param name="Name">The name.</param>
-/// <param name="Type">The object ID of the type.</param>
+/// <param name="Number">The position, from 1.</param>
 /// <param name="CanBeTag">Whether the column holds integers or GUIDs.</param>
 /// <param name="AvoidsScan">Whether the column leads the primary key of a table without row-level security.</param>
-internal sealed record CatalogColumn(string Name, uint Type, bool CanBeTag, bool AvoidsScan);
+/// <param name="IsIrregular">
+/// Whether reading the column evaluates an expression, or it can become an integer without a rewrite of its table.
+/// </param>
+internal sealed record CatalogColumn(string Name, int Number, bool CanBeTag, bool AvoidsScan, bool IsIrregular);
 
 internal enum RelationKind
 {

@@ -26,7 +26,7 @@ internal sealed class NewValueQuery
     /// <summary>The names of the columns to fetch, for each table.</summary>
     private static readonly ConditionalWeakTable<ITable, string[]> KnownColumns = [];
 
-    private readonly string? _provider;
+    private readonly string _provider;
     private readonly ISqlGenerationHelper _sql;
     private readonly ITable _table;
     private readonly string[] _keys;
@@ -41,7 +41,7 @@ internal sealed class NewValueQuery
     /// <param name="changes">Receives the values.</param>
     public NewValueQuery(DbContext context, IGrouping<ITable, string> rows, ChangeSet changes)
     {
-        _provider = context.Database.ProviderName;
+        _provider = ProviderNames.Of(context);
         _sql = context.GetService<ISqlGenerationHelper>();
         _table = rows.Key;
         _keys = [.. rows];

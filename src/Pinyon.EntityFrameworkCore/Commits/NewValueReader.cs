@@ -29,7 +29,7 @@ internal static class NewValueReader
 
         // SQLite has no server that could stall.
         NewValueQuery[] queries = [.. tables.Select(rows => new NewValueQuery(context, rows, changes))];
-        bool canStall = context.Database.ProviderName is not ProviderNames.Sqlite;
+        bool canStall = ProviderNames.Of(context) is not ProviderNames.Sqlite;
         using ITimer? timer = canStall ? InvalidateLater(changes.Clone(), invalidator) : null;
         try
         {
@@ -52,13 +52,13 @@ internal static class NewValueReader
     private static List<ResultHandler> Prepare(DbContext context, DbCommand command, NewValueQuery[] queries)
     {
         List<ResultHandler> handlers = [];
-        if (context.Database.ProviderName is ProviderNames.PostgreSql)
+        if (ProviderNames.Of(context) is ProviderNames.PostgreSql)
         {
             // The setting ends with the command's implicit transaction, so it is safe behind a pooler.
             command.CommandText = "SELECT set_config('lock_timeout', '1ms', true);";
             handlers.Add(new ResultHandler());
         }
-        else if (context.Database.ProviderName is ProviderNames.Sqlite)
+        else if (ProviderNames.Of(context) is ProviderNames.Sqlite)
         {
             // The driver retries a locked database until this timeout has passed. Zero would mean forever.
             command.CommandTimeout = -1;

@@ -99,7 +99,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
     {
         foreach (IReadOnlyModificationCommand command in commands)
         {
-            if (command is { Table: { } table, EntityState: not EntityState.Deleted })
+            if (command is { Table: { } table, StoreStoredProcedure: null, EntityState: not EntityState.Deleted })
             {
                 values.AddRow(table, FindKey(command, table));
             }

@@ -57,7 +57,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
             // A connection that the application has opened may have a hidden transaction, or settings of its session.
             // A failed read would lose them in silence.
             bool isCommitted = changes is not null && !OpenTransactions.Contains(context);
-            bool canRead = isCommitted && (wasClosed || context.Database.ProviderName is ProviderNames.Sqlite);
+            bool canRead = isCommitted && (wasClosed || ProviderNames.Of(context) is ProviderNames.Sqlite);
             if (canRead) await NewValueReader.ReadAsync(context, changes!, invalidator, isAsync);
             _ = isAsync ? await connection.CloseAsync() : connection.Close();
         }
@@ -161,7 +161,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     /// to a session at READ UNCOMMITTED, a level that a pooled connection can keep unnoticed.
     /// </remarks>
     private static bool CanExposeRollback(DbContext context) =>
-        context.Database.ProviderName is not (ProviderNames.PostgreSql or ProviderNames.Sqlite);
+        ProviderNames.Of(context) is not (ProviderNames.PostgreSql or ProviderNames.Sqlite);
 
     // Returns a copy for a transaction that is not known to have committed, whose deleted rows may thus be back.
     private static ChangeSet? AsUnconfirmed(ChangeSet? changes)

@@ -1,5 +1,6 @@
 using System.Data.Common;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Diagnostics.Internal;
@@ -8,6 +9,7 @@ using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
+using Pinyon.EntityFrameworkCore.Drivers;
 
 #pragma warning disable EF1001 // An interceptor would slow down every query, and might not be the last one.
 
@@ -15,7 +17,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>
 /// Extends a context's logger to pass each write to a <see cref="CommitProbe"/> after all of the application's
-/// interceptors, which thus see and change the command without the probe's statement.
+/// interceptors, which thus see and change the command without the probe's statement. The probe executes the command.
 /// </summary>
 internal sealed class CommandObserver(
     ILoggerFactory loggers,
@@ -31,8 +33,11 @@ internal sealed class CommandObserver(
     /// <summary>The probe of the running write, or null.</summary>
     public CommitProbe? Probe { get; set; }
 
-    public static void AddTo(IServiceCollection services) =>
+    public static void AddTo(IServiceCollection services)
+    {
         services.Replace(ServiceDescriptor.Scoped<IRelationalCommandDiagnosticsLogger, CommandObserver>());
+        UpdateLogger.AddTo(services);
+    }
 
     public override bool ShouldLogCommandExecute(DateTimeOffset now) =>
         Probe is not null || base.ShouldLogCommandExecute(now);
@@ -49,7 +54,10 @@ internal sealed class CommandObserver(
     {
         InterceptionResult<DbDataReader> result = base.CommandReaderExecuting(
             connection, command, logCommandText, context, commandId, connectionId, startTime, commandSource);
-        return Extend(result, command, commandSource);
+        if (!TryExtend(result, command, commandSource)) return result;
+
+        Task<DbDataReader> executed = Probe.ExecuteReaderAsync(command, isAsync: false, CancellationToken.None);
+        return InterceptionResult<DbDataReader>.SuppressWithResult(executed.GetResult());
     }
 
     public override ValueTask<InterceptionResult<DbDataReader>> CommandReaderExecutingAsync(
@@ -66,7 +74,7 @@ internal sealed class CommandObserver(
         ValueTask<InterceptionResult<DbDataReader>> result = base.CommandReaderExecutingAsync(
             connection, command, logCommandText, context, commandId, connectionId, startTime, commandSource,
             cancellationToken);
-        return Probe is null ? result : ExtendAsync(result, command, commandSource);
+        return Probe is null ? result : ExecuteAsync(result, command, commandSource, cancellationToken);
     }
 
     public override InterceptionResult<int> CommandNonQueryExecuting(
@@ -81,7 +89,10 @@ internal sealed class CommandObserver(
     {
         InterceptionResult<int> result = base.CommandNonQueryExecuting(
             connection, command, logCommandText, context, commandId, connectionId, startTime, commandSource);
-        return Extend(result, command, commandSource);
+        if (!TryExtend(result, command, commandSource)) return result;
+
+        Task<int> executed = Probe.ExecuteNonQueryAsync(command, isAsync: false, CancellationToken.None);
+        return InterceptionResult<int>.SuppressWithResult(executed.GetResult());
     }
 
     public override ValueTask<InterceptionResult<int>> CommandNonQueryExecutingAsync(
@@ -98,21 +109,46 @@ internal sealed class CommandObserver(
         ValueTask<InterceptionResult<int>> result = base.CommandNonQueryExecutingAsync(
             connection, command, logCommandText, context, commandId, connectionId, startTime, commandSource,
             cancellationToken);
-        return Probe is null ? result : ExtendAsync(result, command, commandSource);
+        return Probe is null ? result : ExecuteAsync(result, command, commandSource, cancellationToken);
     }
 
-    private async ValueTask<InterceptionResult<T>> ExtendAsync<T>(
-        ValueTask<InterceptionResult<T>> intercepting, DbCommand command, CommandSource source) =>
-        Extend(await intercepting, command, source);
+    private async ValueTask<InterceptionResult<DbDataReader>> ExecuteAsync(
+        ValueTask<InterceptionResult<DbDataReader>> intercepting,
+        DbCommand command,
+        CommandSource source,
+        CancellationToken token)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        InterceptionResult<DbDataReader> result = await intercepting;
+        if (!TryExtend(result, command, source)) return result;
 
-    private InterceptionResult<T> Extend<T>(InterceptionResult<T> result, DbCommand command, CommandSource source)
+        DbDataReader reader = await Probe.ExecuteReaderAsync(command, isAsync: true, token);
+        return InterceptionResult<DbDataReader>.SuppressWithResult(reader);
+    }
+
+    private async ValueTask<InterceptionResult<int>> ExecuteAsync(
+        ValueTask<InterceptionResult<int>> intercepting,
+        DbCommand command,
+        CommandSource source,
+        CancellationToken token)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        InterceptionResult<int> result = await intercepting;
+        if (!TryExtend(result, command, source)) return result;
+
+        int rowCount = await Probe.ExecuteNonQueryAsync(command, isAsync: true, token);
+        return InterceptionResult<int>.SuppressWithResult(rowCount);
+    }
+
+    [MemberNotNullWhen(true, nameof(Probe))]
+    private bool TryExtend<T>(InterceptionResult<T> result, DbCommand command, CommandSource source)
     {
         bool isWrite =
             source is CommandSource.SaveChanges or CommandSource.ExecuteUpdate or CommandSource.ExecuteDelete;
-        if (!isWrite) return result;
+        if (!isWrite || Probe is null) return false;
+        if (!result.HasResult) return Probe.TryAppendTo(command);
 
-        if (result.HasResult) Probe?.Doubt();
-        else Probe?.AppendTo(command);
-        return result;
+        Probe.Doubt();
+        return false;
     }
 }

@@ -15,12 +15,13 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 /// write is a whole transaction, its last statement also returns the rows' new values.
 /// </summary>
 /// <remarks>
-/// The answer is a notice and not a result set, so EF Core reads the command's results and errors as it always does.
-/// The statement catches its own errors, so it cannot fail the write.
+/// The statement is a <c>SELECT</c> without <c>FROM</c>, which is cheap to plan. Its error would fail the write, so it
+/// calls only the <see cref="ProbeFunctions"/>, which accept the ID or name of a table that no longer exists.
 /// </remarks>
 internal sealed class CommitProbe : IDisposable
 {
-    private const string Prefix = "pinyon";
+    /// <summary>The name of the first column, which tells the statement's result from those of EF Core.</summary>
+    private const string FirstColumn = "pinyon counters";
 
     /// <summary>The most tables that the statement names. For more, it searches the catalog.</summary>
     private const int MaxNamedTables = 16;
@@ -31,13 +32,16 @@ internal sealed class CommitProbe : IDisposable
     private readonly CommandObserver _observer;
     private readonly DatabaseMonitor _monitor;
     private readonly DbConnection _connection;
-    private readonly IDisposable _notices;
     private readonly CountedRows _rows;
     private readonly bool _isWholeTransaction;
     private NewValueProbe? _values;
     private bool _isBeforeLastCommand;
     private bool _isInDoubt;
-    private bool _awaitsNotice;
+
+    /// <summary>The latest command, until the result of its added statement has been read.</summary>
+    private DbCommand? _unanswered;
+
+    private CancellationToken _cancellation;
 
     private CommitProbe(
         CommandObserver observer, DatabaseMonitor monitor, CountedRows rows, IRelationalConnection connection)
@@ -47,7 +51,6 @@ internal sealed class CommitProbe : IDisposable
         _rows = rows;
         _connection = connection.DbConnection;
         _isWholeTransaction = connection.CurrentTransaction is null && !ConnectionInspector.HasTransaction(_connection);
-        _notices = NpgsqlDriver.Listen(_connection, OnNotice);
         observer.Probe = this;
     }
 
@@ -104,53 +107,129 @@ internal sealed class CommitProbe : IDisposable
 
         _isBeforeLastCommand = true;
         bool mayDefer = _rows.RunsTriggers && _rows.Positions.Catalog.HasDeferrableTrigger;
-        return _values = mayDefer ? null : new NewValueProbe(_rows.Positions.Catalog);
+        bool canRead = !mayDefer && _rows.Positions.Functions.CanReadRows;
+        return _values = canRead ? new NewValueProbe(_rows.Positions) : null;
     }
 
-    /// <summary>Appends the statement to a command that is about to be sent.</summary>
-    public void AppendTo(DbCommand command)
+    /// <summary>Appends the statement to a command, if possible. This probe must then execute the command.</summary>
+    public bool TryAppendTo(DbCommand command)
     {
         bool isLast = _isBeforeLastCommand;
         _isBeforeLastCommand = false;
         if (!isLast) _values = null;
 
-        // Npgsql sends several statements only if all parameters have names.
-        bool isPositional = command.Parameters.Cast<DbParameter>().Any(each => each.ParameterName.Length == 0);
-        if (command.Connection != _connection || isPositional)
+        _isInDoubt |= _unanswered is not null;
+        if (command.Connection != _connection || HasPositionalParameter(command))
         {
             _isInDoubt = true;
-            return;
+            return false;
         }
 
-        _awaitsNotice = true;
+        _unanswered = command;
         ReadOnlySpan<char> text = command.CommandText.AsSpan().TrimEnd();
         ReadOnlySpan<char> lastLine = text[(text.LastIndexOf('\n') + 1)..];
         bool isTerminated = lastLine is [.., ';'] && !lastLine.Contains("--", StringComparison.Ordinal);
-        bool needsKeys = _values is { NeedsKeys: true };
-        StringBuilder sql = TakeBuilder().Append(isTerminated ? "\n" : "\n;");
-        sql.Append(needsKeys ? $"{NewValueProbe.OpenKeys}DO $pinyon${NewValueProbe.KeyVariables}" : "DO $pinyon$");
-        sql.Append("BEGIN ");
+        StringBuilder sql = TakeBuilder().Append(isTerminated ? "\nSELECT " : "\n;SELECT ");
         AppendCounters(sql);
         _values?.AppendTo(sql, command);
-        if (isLast && _rows.HasOnlyOwnRows) AppendMarkers(sql);
-        sql.Append("EXCEPTION WHEN OTHERS THEN END$pinyon$").Append(needsKeys ? NewValueProbe.CloseKeys : "");
+        if (isLast && _rows.HasOnlyOwnRows && _rows.Positions.Functions.CanLogMessages) AppendMarkers(sql);
         command.CommandText = Concat(command.CommandText, text.Length, sql);
+        return true;
+    }
+
+    /// <summary>Executes a command, and returns its reader at EF Core's first result, or at its end.</summary>
+    /// <remarks>In the first case, call <see cref="FinishAsync"/> after EF Core has read its results.</remarks>
+    public async Task<DbDataReader> ExecuteReaderAsync(DbCommand command, bool isAsync, CancellationToken token)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        _cancellation = token;
+        DbDataReader reader = isAsync ? await command.ExecuteReaderAsync(token) : command.ExecuteReader();
+        try
+        {
+            if (IsAtAnswer(reader)) await FinishAsync(reader, isAsync);
+            return reader;
+        }
+        catch (Exception)
+        {
+            await DisposeAsync(reader, isAsync);
+            throw;
+        }
+    }
+
+    /// <summary>Executes a command, and returns the number of rows that it has changed.</summary>
+    public async Task<int> ExecuteNonQueryAsync(DbCommand command, bool isAsync, CancellationToken token)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        DbDataReader reader = await ExecuteReaderAsync(command, isAsync, token);
+        try
+        {
+            if (Awaits(command)) await FinishAsync(reader, isAsync);
+            return reader.RecordsAffected;
+        }
+        finally
+        {
+            await DisposeAsync(reader, isAsync);
+        }
+    }
+
+    /// <summary>Returns whether a command's reader still needs <see cref="FinishAsync"/>.</summary>
+    public bool Awaits(DbCommand command) => command == _unanswered;
+
+    /// <summary>Reads the statement's result, and waits for the end of the command.</summary>
+    /// <remarks>
+    /// A commit's error follows the last result. Closing the reader would hide it, if it is a timeout or cancellation.
+    /// </remarks>
+    public async Task FinishAsync(DbDataReader reader, bool isAsync)
+    {
+        if (reader.IsClosed) return;
+
+        CallerContext.LeaveInAsyncMethod();
+        do
+        {
+            if (IsAtAnswer(reader) && (isAsync ? await reader.ReadAsync(_cancellation) : reader.Read()))
+            {
+                _unanswered = null;
+                _values?.OnAnswer(reader, firstColumn: 1);
+                OnCounters(reader.GetString(0));
+            }
+        }
+        while (isAsync ? await reader.NextResultAsync(_cancellation) : reader.NextResult());
     }
 
     /// <summary>Adds the counted rows and the new values of a write, if they are known, to its changes.</summary>
     public void AddResultsTo(ChangeSet changes)
     {
-        changes.Counted = _isInDoubt || _rows.Transaction == 0 ? null : _rows;
+        changes.Counted = _isInDoubt || _unanswered is not null || _rows.Transaction == 0 ? null : _rows;
+        changes.SkipReads(table => _rows.Positions.FindProbed(table) is { HasValues: false });
         _values?.AddValuesTo(changes);
     }
 
     public void Dispose()
     {
         _observer.Probe = null;
-        _notices.Dispose();
+        if (_unanswered is not null) _monitor.OnFailedProbe();
+        else if (_values is { IsCatalogOutdated: true }) _monitor.Refresh();
+    }
 
-        // The server may have stopped allowing the statement, which only a reading finds out.
-        if (_awaitsNotice || _values is { IsCatalogOutdated: true }) _monitor.Refresh();
+    private static bool IsAtAnswer(DbDataReader reader) => reader.FieldCount > 0 && reader.GetName(0) is FirstColumn;
+
+    private static ValueTask DisposeAsync(DbDataReader reader, bool isAsync)
+    {
+        if (isAsync) return reader.DisposeAsync();
+
+        reader.Dispose();
+        return ValueTask.CompletedTask;
+    }
+
+    // Npgsql sends several statements only if all parameters have names.
+    private static bool HasPositionalParameter(DbCommand command)
+    {
+        for (int i = 0; i < command.Parameters.Count; i++)
+        {
+            if (command.Parameters[i].ParameterName.Length == 0) return true;
+        }
+
+        return false;
     }
 
     private static StringBuilder TakeBuilder() => (_threadBuilder ??= new StringBuilder()).Clear();
@@ -163,28 +242,26 @@ internal sealed class CommitProbe : IDisposable
             parts.end.CopyTo(0, target[length..], parts.end.Length);
         });
 
-    private static string CountRows(string table) =>
-        $"pg_stat_get_xact_tuples_inserted({table}) + pg_stat_get_xact_tuples_updated({table}) "
-        + $"+ pg_stat_get_xact_tuples_deleted({table})";
+    private static void AppendRowCount<T>(StringBuilder sql, T table, string quote) => sql.Append(
+        CultureInfo.InvariantCulture,
+        $"pg_stat_get_xact_tuples_inserted({quote}{table}{quote}) + pg_stat_get_xact_tuples_updated({quote}{table}"
+        + $"{quote}) + pg_stat_get_xact_tuples_deleted({quote}{table}{quote})");
 
     private void AppendCounters(StringBuilder sql)
     {
-        sql.Append($"RAISE INFO USING MESSAGE = concat_ws(' ', '{Prefix}', pg_stat_force_next_flush(), ");
-        sql.Append($"{CounterReader.ServerRun}, txid_current_if_assigned()");
+        sql.Append($"concat_ws(' ', pg_stat_force_next_flush(), {CounterReader.ServerRun}, txid_current_if_assigned()");
         if (_rows.Tables is { Count: <= MaxNamedTables } tables)
         {
-            foreach (uint table in tables)
-            {
-                sql.Append(CultureInfo.InvariantCulture, $", {table}, {CountRows($"'{table}'")}");
-            }
+            foreach (uint table in tables) AppendRowCount(sql.Append(", ").Append(table).Append(", "), table, "'");
         }
         else
         {
             sql.Append(", (SELECT string_agg(oid || ' ' || n, ' ') FROM pg_class, LATERAL (SELECT ");
-            sql.Append(CountRows("oid")).Append(") AS c (n) WHERE oid >= 16384 AND relkind = 'r' AND n > 0)");
+            AppendRowCount(sql, "oid", quote: "");
+            sql.Append(") AS c (n) WHERE oid >= 16384 AND relkind = 'r' AND n > 0)");
         }
 
-        sql.Append("); ");
+        sql.Append($") AS \"{FirstColumn}\"");
     }
 
     // A marker tells a listener that this transaction's report is worth waiting for.
@@ -192,36 +269,29 @@ internal sealed class CommitProbe : IDisposable
     {
         foreach (string marker in _monitor.FindListenerMarkers())
         {
-            sql.Append("PERFORM pg_logical_emit_message(true, '").Append(marker).Append("', ''); ");
+            sql.Append(", pg_logical_emit_message(true, '").Append(marker).Append("', '')");
         }
     }
 
-    // The text is "pinyon RUN TRANSACTION", and a pair of numbers for each table. A write of no row has no transaction.
-    private void OnNotice(string text)
+    // The text is "RUN TRANSACTION", and a pair of numbers for each table. A write of no row has no transaction.
+    private void OnCounters(string text)
     {
-        if (text.StartsWith(NewValueProbe.Prefix, StringComparison.Ordinal))
+        string[] words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        if (!_rows.Positions.Identity.StartsWith($"{words[0]} ", StringComparison.Ordinal))
         {
-            _values?.OnNotice(text[NewValueProbe.Prefix.Length..]);
-            return;
+            _monitor.Refresh();
+            _isInDoubt = true;
+            _values = null;
         }
 
-        string[] words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-        _awaitsNotice &= words is not [Prefix, ..];
-        if (words is not [Prefix, var run, var id, .. var counters] || counters.Length % 2 != 0) return;
-
-        bool isKnownServer = _rows.Positions.Identity.StartsWith($"{run} ", StringComparison.Ordinal);
-        if (!isKnownServer) _monitor.Refresh();
+        if (words.Length % 2 != 0) return;
 
         // Without a transaction of EF Core, each batch of a save commits by itself.
-        _isInDoubt |= !isKnownServer || !ulong.TryParse(id, CultureInfo.InvariantCulture, out ulong transaction)
-            || !_rows.TrySetTransaction(transaction);
-        for (int i = 0; i < counters.Length; i += 2)
+        _isInDoubt |= !_rows.TrySetTransaction(ulong.Parse(words[1], CultureInfo.InvariantCulture));
+        for (int i = 2; i < words.Length; i += 2)
         {
-            if (uint.TryParse(counters[i], CultureInfo.InvariantCulture, out uint table)
-                && long.TryParse(counters[i + 1], CultureInfo.InvariantCulture, out long count))
-            {
-                _rows.SetCounter(table, count);
-            }
+            uint table = uint.Parse(words[i], CultureInfo.InvariantCulture);
+            _rows.SetCounter(table, long.Parse(words[i + 1], CultureInfo.InvariantCulture));
         }
     }
 }

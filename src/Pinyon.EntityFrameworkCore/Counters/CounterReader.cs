@@ -48,31 +48,44 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             UNION ALL SELECT xmin FROM schemas) AS versions (version)
         """;
 
-    // Only READ COMMITTED gives each statement its own snapshot. The recovery from a crash resets the counters without
-    // a new run of the server, and shows in the time at which those of the background writer were reset.
-    private const string ReadingQuery = $"""
-        BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY;
-        SET LOCAL stats_fetch_consistency = none;
-        SELECT {DatabaseIdentity},
-            concat(extract(epoch FROM pg_stat_get_db_stat_reset_time(oid)), ' ',
-                extract(epoch FROM pg_stat_get_bgwriter_stat_reset_time())),
-            pg_is_in_recovery(),
-            current_setting('track_counts')::bool AND version() NOT LIKE '%-YB-%'
-                AND NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'citus')
-                AND EXISTS (SELECT FROM pg_language WHERE lanname = 'plpgsql'
-                    AND has_language_privilege('public', oid, 'USAGE'))
-        FROM pg_database WHERE datname = current_database();
-        {CatalogVersionQuery};
-        SELECT pg_current_snapshot()::text;
-        SELECT oid::int8, relfilenode::int8,
-            pg_stat_get_tuples_inserted(oid) + pg_stat_get_tuples_updated(oid) + pg_stat_get_tuples_deleted(oid)
-        FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'm');
-        SELECT pg_current_snapshot()::text;
-        COMMIT
+    // The version takes a millisecond to plan, and this hash a quarter of that. It changes whenever the version does,
+    // but also with indexes, temporary tables and TRUNCATE.
+    private const string CatalogHash = """
+        hashtextextended(concat(
+            ARRAY(SELECT xmin FROM pg_class WHERE oid >= '16384'),
+            ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid >= '16384' AND attnum > '0'),
+            ARRAY(SELECT xmin FROM pg_rewrite WHERE ev_class >= '16384'),
+            ARRAY(SELECT xmin FROM pg_trigger WHERE tgrelid >= '16384'),
+            ARRAY(SELECT xmin FROM pg_policy), ARRAY(SELECT xmin FROM pg_inherits),
+            ARRAY(SELECT xmin FROM pg_proc WHERE oid >= '16384'),
+            ARRAY(SELECT xmin FROM pg_enum), ARRAY(SELECT xmin FROM pg_namespace)), 0)
         """;
 
+    // A statement takes its snapshot before it reads the counters. The recovery from a crash resets them without a new
+    // run of the server, and shows in the time at which those of the background writer were reset.
+    private const string ReadingColumns = $"""
+        current_setting('transaction_isolation') = 'read committed',
+        pg_is_in_recovery(),
+        current_setting('track_counts')::bool AND version() NOT LIKE '%-YB-%'
+            AND NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'citus'),
+        {ServerRun} || ' ' || oid,
+        concat(extract(epoch FROM pg_stat_get_db_stat_reset_time(oid)), ' ',
+            extract(epoch FROM pg_stat_get_bgwriter_stat_reset_time())),
+        {CatalogHash},
+        pg_current_snapshot()::text,
+        array_to_string(ARRAY(SELECT concat_ws(' ', oid, relfilenode,
+                pg_stat_get_tuples_inserted(oid) + pg_stat_get_tuples_updated(oid) + pg_stat_get_tuples_deleted(oid))
+            FROM pg_class WHERE oid >= '16384' AND relkind IN ('r', 'm')), ' ')
+        """;
+
+    private const string ReadingEnd =
+        "FROM pg_database WHERE datname = current_database(); SELECT pg_current_snapshot()::text";
+
+    private const string ReadingQuery = $"SELECT {ReadingColumns} {ReadingEnd}";
+    private const string VersionedReadingQuery = $"SELECT {ReadingColumns}, ({CatalogVersionQuery}) {ReadingEnd}";
+
     // The heap is the access method with the ID 2. A function that is not immutable can read any table. A domain has
-    // the output function of its base type.
+    // the output function of its base type. A dropped column has no type.
     private const string CatalogQuery = $"""
         BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
         {CatalogVersionQuery};
@@ -84,11 +97,13 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND NOT tgisinternal AND tgdeferrable)
         FROM own WHERE relkind <> 'c';
         {Relations}
-        SELECT attrelid::int8, attname::text, atttypid::int8,
-            typoutput IN ('int2out'::regproc, 'int4out'::regproc, 'int8out'::regproc, 'uuid_out'::regproc),
+        SELECT attrelid::int8, attname::text, attnum::int4,
+            typoutput IN ('int2out'::regproc, 'int4out'::regproc, 'int8out'::regproc, 'uuid_out'::regproc) IS TRUE,
             NOT relrowsecurity
-                AND EXISTS (SELECT FROM pg_index WHERE indrelid = own.oid AND indisprimary AND indkey[0] = attnum)
-        FROM own JOIN pg_attribute ON attrelid = own.oid JOIN pg_type t ON t.oid = atttypid
+                AND EXISTS (SELECT FROM pg_index WHERE indrelid = own.oid AND indisprimary AND indkey[0] = attnum),
+            attgenerated = 'v' OR typoutput IN (SELECT typoutput FROM pg_cast JOIN pg_type s ON s.oid = castsource
+                WHERE castmethod = 'b' AND casttarget = 'int4'::regtype) IS TRUE
+        FROM own JOIN pg_attribute ON attrelid = own.oid LEFT JOIN pg_type t ON t.oid = atttypid
         WHERE relkind = 'r' AND NOT relispartition AND attnum > 0 ORDER BY attnum;
         SELECT inhparent::int8, inhrelid::int8 FROM pg_inherits;
         SELECT confrelid::int8, conrelid::int8 FROM pg_constraint
@@ -106,11 +121,23 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
     private DbConnection? _connection;
     private (string Version, TableCatalog Catalog)? _catalog;
 
+    /// <summary>The identity and <see cref="CatalogHash"/> at the last check of the catalog's version.</summary>
+    private (string Identity, long Hash)? _verified;
+
+    /// <summary>Whether the default isolation level would give both statements of a reading one snapshot.</summary>
+    private bool _needsTransaction;
+
+    /// <summary>The reasons to check the <see cref="Functions"/> that no successful check has answered yet.</summary>
+    private int _functionDoubts = 1;
+
     /// <summary>A closed connection of the application, whose settings and credentials this reader uses.</summary>
     public required DbConnection Template { get; set; }
 
     /// <summary>The result of <see cref="DatabaseIdentity"/> in the latest reading.</summary>
     public string Identity { get; private set; } = "";
+
+    /// <summary>The functions that writes can call, or null before the first reading.</summary>
+    public ProbeFunctions? Functions { get; private set; }
 
     /// <summary>Returns the <see cref="CounterReading.Database"/> of a <see cref="DatabaseIdentity"/>.</summary>
     public static ulong GetDatabaseId(string identity, string name) =>
@@ -129,10 +156,11 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             try
             {
                 _connection ??= await ConnectAsync(token);
+                await CheckFunctionsAsync(token);
                 while (true)
                 {
+                    _catalog ??= await ReadCatalogAsync(token);
                     if (await TryReadCountersAsync(getTimes(), token) is { } reading) return reading;
-                    _catalog = await ReadCatalogAsync(token);
                 }
             }
             catch (Exception exception)
@@ -142,6 +170,9 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             }
         }
     }
+
+    /// <summary>Makes the next reading check the <see cref="Functions"/> again. This method is thread-safe.</summary>
+    public void ForgetFunctions() => Interlocked.Increment(ref _functionDoubts);
 
     /// <summary>Closes the connection. A further reading opens another one.</summary>
     public async ValueTask DisposeAsync()
@@ -160,6 +191,13 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         return text;
     }
 
+    // The text has three numbers for each table: its ID, its file and its rows.
+    private static Dictionary<uint, TableCounter> ParseCounters(string text) => text
+        .Split(' ', StringSplitOptions.RemoveEmptyEntries)
+        .Select(number => long.Parse(number, CultureInfo.InvariantCulture))
+        .Chunk(3)
+        .ToDictionary(table => (uint)table[0], table => new TableCounter(Rows: table[2], File: (uint)table[1]));
+
     private async Task<DbConnection> ConnectAsync(CancellationToken token)
     {
         DbConnection connection = NpgsqlDriver.Clone(Template, Settings + address.GetHostSettings());
@@ -177,29 +215,43 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         }
     }
 
-    // Returns null if the catalog has changed.
+    private async Task CheckFunctionsAsync(CancellationToken token)
+    {
+        int doubts = Volatile.Read(ref _functionDoubts);
+        if (doubts == 0) return;
+
+        Functions = await ProbeFunctions.ReadAsync(_connection!, token);
+        Interlocked.Add(ref _functionDoubts, -doubts);
+    }
+
+    // Returns null if the reading must be repeated in another form, or with a newer catalog.
     private async Task<CounterReading?> TryReadCountersAsync(
         (long StartedAt, long ValidUntil) times, CancellationToken token)
     {
-        await using DbCommand command = CreateCommand(ReadingQuery);
+        string sql = _verified is null ? VersionedReadingQuery : ReadingQuery;
+        if (_needsTransaction) sql = $"BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; {sql}; COMMIT";
+        await using DbCommand command = CreateCommand(sql);
         await using DbDataReader rows = await command.ExecuteReaderAsync(token);
         await rows.ReadAsync(token);
-        if (rows.GetBoolean(2)) throw new UncountedException(ShortLifeNotices.Standby);
-        if (!rows.GetBoolean(3)) throw new UncountedException(ShortLifeNotices.CountersOff);
-
-        string identity = rows.GetString(0);
-        string resets = rows.GetString(1);
-        await rows.NextResultAsync(token);
-        string version = await ReadTextAsync(rows, token);
-        if (_catalog is not var (knownVersion, catalog) || version != knownVersion) return null;
-
-        var before = Snapshot.Parse(await ReadTextAsync(rows, token));
-        Dictionary<uint, TableCounter> counters = [];
-        while (await rows.ReadAsync(token))
+        if (rows.GetBoolean(1)) throw new UncountedException(ShortLifeNotices.Standby);
+        if (!rows.GetBoolean(2)) throw new UncountedException(ShortLifeNotices.CountersOff);
+        if (!rows.GetBoolean(0))
         {
-            counters[(uint)rows.GetInt64(0)] = new TableCounter(rows.GetInt64(2), (uint)rows.GetInt64(1));
+            _needsTransaction = true;
+            return null;
         }
 
+        string identity = rows.GetString(3);
+        string resets = rows.GetString(4);
+        (string version, TableCatalog catalog) = _catalog!.Value;
+        (string, long) state = (identity, rows.GetInt64(5));
+        if (_verified is null && rows.GetString(8) != version) _catalog = null;
+        bool isCurrent = _verified is null ? _catalog is not null : _verified == state;
+        _verified = isCurrent ? state : null;
+        if (!isCurrent) return null;
+
+        var before = Snapshot.Parse(rows.GetString(6));
+        Dictionary<uint, TableCounter> counters = ParseCounters(rows.GetString(7));
         await rows.NextResultAsync(token);
         var after = Snapshot.Parse(await ReadTextAsync(rows, token));
         Identity = identity;
@@ -231,8 +283,8 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         await rows.NextResultAsync(token);
         while (await rows.ReadAsync(token))
         {
-            var column =
-                new CatalogColumn(rows.GetString(1), (uint)rows.GetInt64(2), rows.GetBoolean(3), rows.GetBoolean(4));
+            var column = new CatalogColumn(
+                rows.GetString(1), rows.GetInt32(2), rows.GetBoolean(3), rows.GetBoolean(4), rows.GetBoolean(5));
             relations.GetValueOrDefault(rows.GetInt64(0))?.Columns.Add(column);
         }
 

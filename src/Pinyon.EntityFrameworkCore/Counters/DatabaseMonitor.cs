@@ -19,6 +19,9 @@ internal sealed class DatabaseMonitor
 
     private const long ReadingInterval = ReadingSchedule.Interval;
 
+    /// <summary>The time between two readings while all is settled. The next one has as long again to arrive.</summary>
+    private const long SettledInterval = ReadingLifetime / 2;
+
     /// <summary>The pause before an unsettled reading is judged again, and the further one before the next.</summary>
     private const long RetryInterval = 100;
 
@@ -72,7 +75,7 @@ internal sealed class DatabaseMonitor
     {
         get
         {
-            lock (_lock) return Link.Status is LinkStatus.Reading && !IsLatestNewerThan(ReadingInterval);
+            lock (_lock) return Link.Status is LinkStatus.Reading && !IsLatestNewerThan(SettledInterval);
         }
     }
 
@@ -113,6 +116,13 @@ internal sealed class DatabaseMonitor
     /// <summary>Starts one reading, and returns true, unless this method has recently done so.</summary>
     public bool Refresh() =>
         _schedule.TryRefresh(Positions is null && Link.Problem is null ? ReadingInterval : RefreshInterval);
+
+    /// <summary>Records that a write has failed, which it would if the server no longer allowed its probe.</summary>
+    public void OnFailedProbe()
+    {
+        _reader.ForgetFunctions();
+        Refresh();
+    }
 
     /// <summary>Records that a query has read a table without a stamp, or any table if the name is null.</summary>
     public void OnUncounted(string? table)
@@ -208,7 +218,11 @@ internal sealed class DatabaseMonitor
 
         // 2. Give late reports a moment. If they do not settle the reading, it may have raced with a commit.
         if (IsUnsettled() && !await _schedule.WaitForWakeAsync(RetryInterval)) await SettleAsync();
-        return IsUnsettled() ? RetryInterval : startedAt + ReadingInterval - Now;
+        if (IsUnsettled()) return RetryInterval;
+
+        // A reading also renews the listener's confirmation, which can be two seconds old by then.
+        bool canRest = Link.Status is LinkStatus.Reading && _followed.Keys.Count == 0;
+        return startedAt + (canRest ? SettledInterval : ReadingInterval) - Now;
     }
 
     private bool IsUnsettled()
@@ -260,7 +274,11 @@ internal sealed class DatabaseMonitor
         lock (_lock)
         {
             _ledger.AddReading(reading, Now);
-            Positions = new DatabasePositions(reading.Database, _reader.Identity, reading.Catalog, _ledger.GetStamps());
+            Positions = new DatabasePositions(reading.Database, _reader.Identity, reading.Catalog, _ledger.GetStamps())
+            {
+                Counters = reading.Counters,
+                Functions = _reader.Functions!,
+            };
             Link.OnReading();
 
             // This reading has answered the requests that arrived while it ran, unless the clock has jumped meanwhile.

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Accounting;
 
@@ -11,6 +13,16 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 internal sealed record DatabasePositions(
     ulong Database, string Identity, TableCatalog Catalog, Dictionary<string, TableStamp> Stamps)
 {
+    private readonly ConcurrentDictionary<ITable, ProbedTable?> _probed = new(concurrencyLevel: 1, capacity: 7);
+
+    /// <summary>The <see cref="CounterReading.Counters"/>, whose files are as recent as the catalog.</summary>
+    public required IReadOnlyDictionary<uint, TableCounter> Counters { get; init; }
+
+    public required ProbeFunctions Functions { get; init; }
+
+    /// <inheritdoc cref="ProbedTable.TryCreate"/>
+    public ProbedTable? FindProbed(ITable table) => _probed.GetOrAdd(table, ProbedTable.TryCreate, this);
+
     /// <summary>Returns the stamp for a query that has the tags of a table, or null if there is none.</summary>
     public TableStamp? FindTable(string name) => Find(TableCatalog.Normalize(name));
 

@@ -1,8 +1,6 @@
 using System.Data.Common;
-using System.Globalization;
 using System.Text;
 using Microsoft.EntityFrameworkCore.Metadata;
-using Pinyon.EntityFrameworkCore.Accounting;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -10,24 +8,16 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>
 /// The part of a <see cref="CommitProbe"/> that returns the integer and GUID columns of the written rows, with one
-/// notice for each table. A table that it does not read completely is left to <see cref="NewValueReader"/>.
+/// column for each table. A table that it does not read completely is left to <see cref="NewValueReader"/>.
 /// </summary>
 /// <remarks>
 /// The read is the transaction's last statement, and the rows are locked, so it sees the values that will be committed.
-/// The catalog names the columns and may be old, so each notice also has the table's current signature.
+/// A direct query would fail the save if a column had just been dropped, or if the role may not read the table. So the
+/// query is a parameter of <c>query_to_xml</c>, which runs only if the checks of <see cref="ProbedTable"/> pass.
 /// </remarks>
-/// <param name="catalog">The catalog of the database.</param>
-internal sealed class NewValueProbe(TableCatalog catalog)
+/// <param name="positions">The latest reading of the database.</param>
+internal sealed class NewValueProbe(DatabasePositions positions)
 {
-    public const string Prefix = "pinyon-rows ";
-
-    // A DO statement takes no parameters, and keys in its text would give each save its own row in pg_stat_statements.
-    // A cursor is the only carrier of a parameter that needs no right and returns no result set. Only one WITH HOLD
-    // can be declared outside a transaction block.
-    public const string OpenKeys = "DECLARE pinyon_keys CURSOR WITH HOLD FOR SELECT @pinyon_keys;";
-    public const string KeyVariables = "DECLARE pinyon_cursor refcursor = 'pinyon_keys'; pinyon_keys text; ";
-    public const string CloseKeys = ";CLOSE pinyon_keys";
-
     /// <summary>The further rows that are read, because other sessions can have committed higher keys.</summary>
     private const int MaxConcurrentInserts = 8;
 
@@ -35,12 +25,8 @@ internal sealed class NewValueProbe(TableCatalog catalog)
     private const int MaxMatches = 1000;
 
     private readonly List<TableRead> _reads = [];
-    private int _noticeCount;
 
-    /// <summary>Whether the statement needs <see cref="OpenKeys"/>, because a table has values to read.</summary>
-    public bool NeedsKeys => _reads.Exists(read => read.Layout.HasValues);
-
-    /// <summary>Whether a table's columns differ from those in the catalog.</summary>
+    /// <summary>Whether a table has changed since the latest reading.</summary>
     public bool IsCatalogOutdated { get; private set; }
 
     /// <summary>Adds a row that is inserted or updated.</summary>
@@ -51,7 +37,7 @@ internal sealed class NewValueProbe(TableCatalog catalog)
         TableRead? read = Find(table);
         if (read is null)
         {
-            if (ProbedTable.Find(table, catalog) is not { } layout) return;
+            if (positions.FindProbed(table) is not { HasValues: true } layout) return;
             _reads.Add(read = new TableRead(layout));
         }
 
@@ -61,40 +47,30 @@ internal sealed class NewValueProbe(TableCatalog catalog)
         else read.Keys.Add(key);
     }
 
-    /// <summary>Appends the PL/pgSQL that reads the rows, and gives the command its parameter.</summary>
+    /// <summary>Appends a column for each table to a <c>SELECT</c>, and gives the command its parameters.</summary>
     public void AppendTo(StringBuilder sql, DbCommand command)
     {
-        if (_reads.Count == 0) return;
-
-        // A serializable read would take predicate locks, which can make this or other transactions fail.
-        sql.Append("IF current_setting('transaction_isolation') <> 'serializable' THEN ");
-        if (NeedsKeys) sql.Append("FETCH pinyon_cursor INTO pinyon_keys; ");
-        List<string> arguments = [];
+        _reads.RemoveAll(read => read.Keys.Count == 0 && !CanFindNewest(read));
         foreach (TableRead read in _reads)
         {
-            sql.Append($"RAISE INFO USING MESSAGE = concat('{Prefix}', ").Append(read.Layout.SignatureSql);
-            if (read.Layout.HasValues) AppendRowQueries(sql, read, arguments);
-            sql.Append("); ");
+            DbParameter query = command.CreateParameter();
+            query.ParameterName = $"pinyon{command.Parameters.Count}";
+            query.Value = CreateRowQuery(read);
+            command.Parameters.Add(query);
+            sql.Append(", CASE WHEN ").Append(read.Layout.IsUnchangedSql);
+            sql.Append(" THEN CASE WHEN ").Append(read.Layout.MayReadSql).Append(" THEN query_to_xml(@");
+            sql.Append(query.ParameterName).Append(", false, false, '')::text ELSE '' END END");
         }
-
-        sql.Append("END IF; ");
-        if (!NeedsKeys) return;
-
-        DbParameter keys = command.CreateParameter();
-        keys.ParameterName = "pinyon_keys";
-        keys.Value = string.Join(' ', arguments);
-        command.Parameters.Add(keys);
     }
 
-    /// <summary>Receives the next table's notice after its prefix: the signature, and each row in brackets.</summary>
-    public void OnNotice(string text)
+    /// <summary>Reads the column of each table: its rows in brackets, or null if the table has changed.</summary>
+    public void OnAnswer(DbDataReader answer, int firstColumn)
     {
-        if (_noticeCount == _reads.Count) return;
-
-        TableRead read = _reads[_noticeCount++];
-        string signature = read.Layout.Signature;
-        if (text.StartsWith(signature, StringComparison.Ordinal)) read.Rows = text[signature.Length..].Split('(', ')');
-        else IsCatalogOutdated = true;
+        for (int i = 0; i < _reads.Count; i++)
+        {
+            if (answer.IsDBNull(firstColumn + i)) IsCatalogOutdated = true;
+            else _reads[i].Rows = answer.GetString(firstColumn + i).Split('(', ')');
+        }
     }
 
     /// <summary>Adds the new values of each table whose unread rows have all been returned.</summary>
@@ -104,7 +80,7 @@ internal sealed class NewValueProbe(TableCatalog catalog)
         {
             if (Find(keys.Key) is not { Rows: { } rows, Layout: var layout }) continue;
 
-            string?[] found = layout.HasValues ? [.. keys.Select(key => FindValues(rows, key))] : [];
+            string?[] found = [.. keys.Select(key => FindValues(rows, key))];
             if (found.Contains(null)) continue;
 
             foreach (string? row in found)
@@ -126,38 +102,31 @@ internal sealed class NewValueProbe(TableCatalog catalog)
         return Array.Find(rows, row => row.StartsWith(start, StringComparison.Ordinal))?[start.Length..];
     }
 
-    private static void AppendRowQueries(StringBuilder sql, TableRead read, List<string> arguments)
+    // A sequence gives the new rows the highest keys. If that guess is wrong, their keys are not among the rows.
+    private static bool CanFindNewest(TableRead read) =>
+        read is { GeneratedCount: > 0, Layout.KeyColumns: [(_, "int8")] };
+
+    // The keys consist of integers and GUIDs, which need no escaping.
+    private static string? CreateRowQuery(TableRead read)
     {
         ProbedTable layout = read.Layout;
+        string? known = null;
         if (read.Keys.Count > 0)
         {
-            sql.Append(", ARRAY(").Append(layout.RowQuery);
-            foreach ((int index, (string column, string type)) in layout.KeyColumns.Index())
-            {
-                // A comparison with one value is much cheaper to plan.
-                string values = string.Join(',', read.Keys.Select(key => key.Split(',')[index]));
-                sql.Append(index == 0 ? " WHERE " : " AND ").Append(column).Append(read.Keys.Count == 1
-                    ? $" = {AddArgument(values)}::{type}"
-                    : $" = ANY ({AddArgument($"{{{values}}}")}::{type}[])");
-            }
-
-            if (layout.KeyColumns.Length > 1) sql.Append(CultureInfo.InvariantCulture, $" LIMIT {MaxMatches}");
-            sql.Append(')');
+            // A comparison with one value is much cheaper to plan.
+            IEnumerable<string> conditions = layout.KeyColumns.Select((column, index) => read.Keys is [var only]
+                ? $"{column.Sql} = '{only.Split(',')[index]}'::{column.Type}"
+                : $"{column.Sql} = ANY ('{{{string.Join(',', read.Keys.Select(key => key.Split(',')[index]))}}}'"
+                    + $"::{column.Type}[])");
+            known = $"{layout.RowQuery} WHERE {string.Join(" AND ", conditions)}";
+            if (layout.KeyColumns.Length > 1) known += $" LIMIT {MaxMatches}";
         }
 
-        // A sequence gives the new rows the highest keys. If that guess is wrong, their keys are not among the rows.
-        if (read.GeneratedCount > 0 && layout.KeyColumns is [(var key, "int8")])
-        {
-            string limit = AddArgument($"{read.GeneratedCount + MaxConcurrentInserts}");
-            sql.Append(", ARRAY(").Append(layout.RowQuery);
-            sql.Append(CultureInfo.InvariantCulture, $" ORDER BY {key} DESC LIMIT {limit}::int8)");
-        }
+        if (!CanFindNewest(read)) return known;
 
-        string AddArgument(string value)
-        {
-            arguments.Add(value);
-            return $"split_part(pinyon_keys, ' ', {arguments.Count})";
-        }
+        int limit = read.GeneratedCount + MaxConcurrentInserts;
+        string newest = $"{layout.RowQuery} ORDER BY {layout.KeyColumns[0].Sql} DESC LIMIT {limit}";
+        return known is null ? newest : $"{known} UNION ALL ({newest})";
     }
 
     private TableRead? Find(ITable table)
@@ -178,7 +147,7 @@ internal sealed class NewValueProbe(TableCatalog catalog)
 
         public int GeneratedCount { get; set; }
 
-        /// <summary>The rows in the notice and the punctuation between them, or null without a valid notice.</summary>
+        /// <summary>The returned rows and the XML between them, or null without a valid answer.</summary>
         public string[]? Rows { get; set; }
     }
 }

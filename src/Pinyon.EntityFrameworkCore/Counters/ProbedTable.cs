@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Pinyon.EntityFrameworkCore.Accounting;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -6,44 +5,48 @@ using Pinyon.EntityFrameworkCore.Tags;
 namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>The SQL with which a <see cref="NewValueProbe"/> reads one table of a model. Immutable.</summary>
+/// <remarks>
+/// The catalog names the columns and may be old, so each save checks the table while its own lock prevents a change:
+/// a change of a column's type rewrites the table into another file, a renamed or dropped column has another name under
+/// its number, and a new column takes the next number, because numbers are never reused. These functions use the
+/// session's catalog cache. A query of <c>pg_attribute</c> would take three times as long.
+/// </remarks>
 internal sealed class ProbedTable
 {
-    private static readonly ConditionalWeakTable<ITable, ProbedTable> Latest = [];
+    /// <summary>The object ID of <c>pg_class</c>.</summary>
+    private const string TableClass = "'1259'";
 
-    private readonly List<CatalogColumn> _columns;
-    private readonly bool _isReadable;
-
-    private ProbedTable(ITable table, List<CatalogColumn> columns)
+    private ProbedTable(ITable table, List<CatalogColumn> columns, DatabasePositions positions)
     {
         Table = table;
-        _columns = columns;
         IColumn[] keys = RowKey.GetColumns(table);
-        string[] tagColumns = [.. columns.Where(column => column.CanBeTag).Select(column => column.Name)];
+        CatalogColumn[] tagColumns = [.. columns.Where(column => column.CanBeTag)];
         KeyColumns = Array.ConvertAll(keys, key => (Qualify(key.Name), IsGuid(key) ? "uuid" : "int8"));
-        ValueColumns = [.. tagColumns.Except(keys.Select(key => key.Name))];
+        ValueColumns = [.. tagColumns.Select(column => column.Name).Except(keys.Select(key => key.Name))];
 
         string name = table.Schema is null ? Quote(table.Name) : $"{Quote(table.Schema)}.{Quote(table.Name)}";
         IEnumerable<string> fields = KeyColumns.Select(key => key.Sql).Concat(ValueColumns.Select(Qualify));
-        RowQuery = $"SELECT ROW({string.Join(", ", fields)}) FROM {name} t";
+        RowQuery = $"SELECT ROW({string.Join(", ", fields)}) FROM ONLY {name} t";
 
-        // A row of nulls shows the names of the columns in JSON. Its binary form has their number, and then the type
-        // and the length -1 of each. A query of pg_attribute would take three times as long.
-        string nulls = $"json_populate_record(NULL::{name}, '{{}}')";
-        SignatureSql = $"row_to_json({nulls}), encode(record_send({nulls}), 'hex')";
-        Signature = $"{{{string.Join(',', columns.Select(column => $"\"{column.Name}\":null"))}}}{columns.Count:x8}"
-            + string.Concat(columns.Select(column => $"{column.Type:x8}ffffffff"));
+        // An interceptor may have directed the write to another schema, because the role may not use this one.
+        string lookup = table.Schema is null
+            ? $"to_regclass({ToLiteral(name)})"
+            : $"to_regclass(CASE WHEN has_schema_privilege(to_regnamespace({ToLiteral(Quote(table.Schema))}), 'USAGE') "
+                + $"THEN {ToLiteral(name)} END)";
 
-        // The model can map an integer to a column of another type. The system column xmin is never a tag.
-        bool hasAllColumns = table.Columns.Where(column => TagValue.MayQualify(column) && column.Name is not "xmin")
-            .All(column => tagColumns.Contains(column.Name));
+        // If several schemas have such a table, the session's search path can choose among them.
+        uint[] ids = positions.Catalog.GetStorage(table.Name);
+        string id = ids is [var only] ? $"'{only}'::oid" : lookup;
+        string files = string.Join(',', ids.Select(each => positions.Counters.GetValueOrDefault(each).File));
+        IEnumerable<string> currentNames = tagColumns.Select(column => column.Number).Append(columns.Count + 1)
+            .Select(number => $"(pg_identify_object_as_address({TableClass}, {id}, {number})).object_names[3]");
+        string knownNames = $"{{{string.Join(',', tagColumns.Select(column => Quote(column.Name)))},NULL}}";
+        IsUnchangedSql = $"pg_relation_filenode({lookup}) = ANY ('{{{files}}}') "
+            + $"AND ARRAY[{string.Join(", ", currentNames)}] = {ToLiteral(knownNames)}";
 
-        // A scan of the table could exceed a timeout, which the DO statement does not catch.
-        bool isQuick = columns.Exists(column => column.AvoidsScan && keys.Any(key => key.Name == column.Name));
-
-        // A dollar sign in a name could end the text of the DO statement, and JSON would escape the other characters.
-        bool hasPlainNames = !RowQuery.Contains('$', StringComparison.Ordinal)
-            && !columns.Exists(column => column.Name.Any(each => each is '"' or '\\' or < ' '));
-        _isReadable = RowKey.IdentifiesRow(table) && hasAllColumns && isQuick && hasPlainNames;
+        // A serializable read would take predicate locks, which can make this or other transactions fail.
+        MayReadSql = $"has_table_privilege({id}, 'SELECT') AND NOT row_security_active({id}) "
+            + "AND current_setting('transaction_isolation') <> 'serializable'";
     }
 
     public ITable Table { get; }
@@ -59,28 +62,37 @@ internal sealed class ProbedTable
     /// <summary>Selects the key and then the values of each row, and has no condition yet.</summary>
     public string RowQuery { get; }
 
-    /// <summary>Expressions whose concatenation describes the columns that the table has now.</summary>
-    public string SignatureSql { get; }
+    /// <summary>A condition that holds while the table has the integer and GUID columns of the catalog.</summary>
+    public string IsUnchangedSql { get; }
 
-    /// <summary>The result of <see cref="SignatureSql"/> while the table is as the catalog says.</summary>
-    public string Signature { get; }
+    /// <summary>A condition that holds if the session can run the <see cref="RowQuery"/> without harm.</summary>
+    public string MayReadSql { get; }
 
     /// <summary>Returns null if the table must be read after the commit.</summary>
-    public static ProbedTable? Find(ITable table, TableCatalog catalog)
+    public static ProbedTable? TryCreate(ITable table, DatabasePositions positions)
     {
-        if (catalog.FindColumns(table.Name) is not { } columns) return null;
-        if (!Latest.TryGetValue(table, out ProbedTable? probed) || !probed._columns.SequenceEqual(columns))
-        {
-            probed = new ProbedTable(table, columns);
-            Latest.AddOrUpdate(table, probed);
-        }
+        if (!RowKey.IdentifiesRow(table) || positions.Catalog.FindColumns(table.Name) is not { } columns) return null;
 
-        return probed._isReadable ? probed : null;
+        // The model can map an integer to a column of another type. The system column xmin is never a tag.
+        bool hasAllColumns = table.Columns.Where(column => TagValue.MayQualify(column) && column.Name is not "xmin")
+            .All(mapped => columns.Exists(column => column.CanBeTag && column.Name == mapped.Name));
+
+        // A scan of the table could exceed the save's timeout.
+        IColumn[] keys = RowKey.GetColumns(table);
+        bool isQuick = columns.Exists(column => column.AvoidsScan && keys.Any(key => key.Name == column.Name));
+
+        // The meaning of a backslash depends on the session's settings, and an array would need one before a quote.
+        bool hasPlainNames = columns.Select(column => column.Name).Append($"{table.Schema}{table.Name}")
+            .All(name => !name.AsSpan().ContainsAny('"', '\\'));
+        bool isReadable = hasAllColumns && isQuick && hasPlainNames && !columns.Exists(column => column.IsIrregular);
+        return isReadable ? new ProbedTable(table, columns, positions) : null;
     }
 
     private static bool IsGuid(IColumn column) => TagValue.GetProviderType(column.StoreTypeMapping) == typeof(Guid);
 
     private static string Qualify(string column) => $"t.{Quote(column)}";
 
-    private static string Quote(string name) => $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+    private static string Quote(string name) => $"\"{name}\"";
+
+    private static string ToLiteral(string text) => $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
 }

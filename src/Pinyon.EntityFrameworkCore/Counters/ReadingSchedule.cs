@@ -10,7 +10,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 /// <param name="read">Takes and judges one reading, and returns the pause before the next one.</param>
 internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, CounterReader reader, Func<Task<long>> read)
 {
-    /// <summary>The usual time between the starts of two readings.</summary>
+    /// <summary>The shortest usual time between the starts of two readings.</summary>
     public const long Interval = 1000;
 
     /// <summary>The time after a hit of an old entry for which the readings continue.</summary>

@@ -88,7 +88,7 @@ internal static class OpenTransactions
     public static Transaction? FindAmbient(DbContext context)
     {
         // SQLite ignores ambient transactions, and commits each command at once.
-        if (context.Database.ProviderName is ProviderNames.Sqlite) return null;
+        if (ProviderNames.Of(context) is ProviderNames.Sqlite) return null;
 
         var connection = context.GetService<IRelationalConnection>() as ITransactionEnlistmentManager;
         return connection?.EnlistedTransaction ?? connection?.CurrentAmbientTransaction;

@@ -11,4 +11,11 @@ internal static class SynchronousTask
         Debug.Assert(task.IsCompleted, "Synchronous work must not wait.");
         task.GetAwaiter().GetResult();
     }
+
+    /// <summary>Returns the result of a method that was called with <c>isAsync: false</c>, or throws.</summary>
+    public static T GetResult<T>(this Task<T> task)
+    {
+        Debug.Assert(task.IsCompleted, "Synchronous work must not wait.");
+        return task.GetAwaiter().GetResult();
+    }
 }

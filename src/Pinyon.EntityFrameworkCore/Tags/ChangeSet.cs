@@ -69,6 +69,18 @@ internal sealed class ChangeSet(string database)
     /// <summary>Records that the values of all <see cref="UnreadRows"/> of a table have been added.</summary>
     public void MarkRead(ITable table) => GetTable(table.Name).UnreadRows.RemoveWhere(row => row.Table == table);
 
+    /// <summary>
+    /// Spares the <see cref="UnreadRows"/> of some tables their read, and reaches all queries by a value instead.
+    /// </summary>
+    /// <param name="hasNoValues">Returns whether a table has lately had no column by which a query is tagged.</param>
+    public void SkipReads(Func<ITable, bool> hasNoValues)
+    {
+        foreach (TableChanges table in _tables.Values)
+        {
+            table.HasSkippedRead |= table.UnreadRows.RemoveWhere(row => hasNoValues(row.Table)) > 0;
+        }
+    }
+
     /// <summary>Returns a copy without the <see cref="Counted"/> rows, which only the original reports.</summary>
     public ChangeSet Clone()
     {
@@ -117,7 +129,14 @@ internal sealed class ChangeSet(string database)
         if (_unknownTables is not null) return [names.WholeDatabase];
 
         HashSet<string> tags = new(StringComparer.Ordinal) { names.AnyTable };
-        foreach ((string name, TableChanges table) in _tables) table.AddTags(tags, names, name);
+        foreach ((string name, TableChanges table) in _tables)
+        {
+            table.AddTags(tags, names, name);
+
+            // The hash omits this tag, because a listener that finds no values does not need it.
+            if (table.HasSkippedRead) tags.Add(names.AnyValue(name));
+        }
+
         return [.. tags];
     }
 
@@ -181,6 +200,9 @@ internal sealed class ChangeSet(string database)
 
         public bool HasUnknownValues { get; set; }
 
+        /// <summary>Whether a row was not read, because only a newly added column could have a tag.</summary>
+        public bool HasSkippedRead { get; set; }
+
         public DependencyNotice? Notice => UnknownRows ?? (LacksValues ? ChangeNotices.UnknownValues : null);
 
         private bool LacksValues => HasUnknownValues || UnreadRows.Count > 0;
@@ -204,6 +226,7 @@ internal sealed class ChangeSet(string database)
         {
             UnknownRows ??= other.UnknownRows;
             HasUnknownValues |= other.HasUnknownValues;
+            HasSkippedRead |= other.HasSkippedRead;
             foreach ((ITable, string) row in other._rows) AddRow(row, other.UnreadRows.Contains(row));
             foreach ((string, string) value in other._values) AddValue(value);
         }

@@ -46,7 +46,7 @@ internal sealed class DependentCaches(IServiceProvider services)
         try
         {
             bool isDeferred = false;
-            for (Dictionary<CacheGroup, DependencyTracking> reached = []; groups.Except(reached).Any();)
+            for (Dictionary<CacheGroup, DependencyTracking>? reached = null; !AreAllIn(groups, reached);)
             {
                 reached = groups;
                 if (!await TryRemoveAtOnceAsync(groups, tags)) await RemoveInTurnAsync();
@@ -84,6 +84,17 @@ internal sealed class DependentCaches(IServiceProvider services)
         foreach (CacheGroup group in FindGroups().Keys) group.Api.Removals.AllowOverlap();
     }
 
+    private static bool AreAllIn(
+        Dictionary<CacheGroup, DependencyTracking> groups, Dictionary<CacheGroup, DependencyTracking>? reached)
+    {
+        foreach ((CacheGroup group, DependencyTracking kind) in groups)
+        {
+            if (reached is null || !reached.TryGetValue(group, out DependencyTracking old) || old != kind) return false;
+        }
+
+        return true;
+    }
+
     private static IEnumerable<CacheGroup> Select(
         Dictionary<CacheGroup, DependencyTracking> groups, DependencyTracking kind) =>
         groups.Where(group => group.Value.HasFlag(kind)).Select(group => group.Key);
@@ -101,19 +112,23 @@ internal sealed class DependentCaches(IServiceProvider services)
     private Dictionary<CacheGroup, DependencyTracking> FindGroups()
     {
         Dictionary<CacheGroup, DependencyTracking> groups = [];
-        foreach (CacheGroup own in OwnGroups) groups[own] = own.Api.Options.Tracking;
-        foreach ((CacheGroup group, var kind) in _nodes.SelectMany(node => node.Api.Groups.OpenTracking()))
+        foreach (ClusterHybridCache own in _ownCaches) groups[own.Group] = own.Group.Api.Options.Tracking;
+        if (_ownPages?.Group is { } pages) groups[pages] = pages.Api.Options.Tracking;
+        foreach (PinyonNode node in _nodes)
         {
-            groups[group] = kind;
+            foreach ((CacheGroup group, var kind) in node.Api.Groups.OpenTracking()) groups[group] = kind;
         }
 
-        foreach (CacheGroup group in groups.Keys.Where(group => _observed.TryAdd(group, null)))
+        foreach ((CacheGroup group, _) in groups)
         {
-            group.Api.Removals.TagsReplayed += (_, _) => OnReplayed(group);
+            // Unlike an addition, a lookup takes no lock.
+            if (!_observed.TryGetValue(group, out _) && _observed.TryAdd(group, null)) ObserveReplays(group);
         }
 
         return groups;
     }
+
+    private void ObserveReplays(CacheGroup group) => group.Api.Removals.TagsReplayed += (_, _) => OnReplayed(group);
 
     private void RecordFailure(string databaseTag, string failedTag, CacheGroup[] known)
     {
