@@ -19,7 +19,7 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
     private static readonly TimeSpan FirstRetransmission = TimeSpan.FromMilliseconds(200);
 
     /// <summary>The interval after which a message is given up, long after its keep-alive has failed.</summary>
-    private static readonly TimeSpan LastRetransmission = 16 * FirstRetransmission;
+    private static readonly TimeSpan LastRetransmission = 32 * FirstRetransmission;
 
     private readonly ConcurrentDictionary<HostPort, IPeerHandler> _handlers = new();
     private readonly ConcurrentDictionary<(HostPort? From, HostPort To), InProcessLinkState> _links = new();
@@ -163,7 +163,9 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
             }
 
             await Task.Delay(backoff, time, callEnded);
-            backoff = backoff < LastRetransmission ? 2 * backoff : Timeout.InfiniteTimeSpan;
+            backoff *= 2;
+            bool isLost = backoff > LastRetransmission || GetLinkState(from, to) is InProcessLinkState.Refused;
+            if (isLost) await Task.Delay(Timeout.InfiniteTimeSpan, time, callEnded);
         }
     }
 

@@ -67,8 +67,7 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     public void Both_networks_deliver_a_message_once_a_brief_partition_has_healed(bool hasConnections, bool isReply) =>
         VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
         {
-            ISimulatedNetwork network =
-                hasConnections ? new SimulatedNetwork(_time, () => Latency) : new InProcessTransport(_time);
+            ISimulatedNetwork network = CreateNetwork(hasConnections);
             IPeer server = Connect(network);
             await server.SendAsync(Set([1]), Large, CancellationToken.None);
             (Member from, Member to) = isReply ? (Server, Client) : (Client, Server);
@@ -81,6 +80,26 @@ public sealed class SimulatedNetworkTests : IPeerHandler
 
             (await asked).Results[0].Value.ToArray().ShouldBe([1, 2]);
             _taken.ShouldBe([1, 2]);
+        });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void No_network_delivers_a_dropped_message_to_a_process_that_has_exited(bool hasConnections) =>
+        VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
+        {
+            ISimulatedNetwork network = CreateNetwork(hasConnections);
+            IPeer server = Connect(network);
+            await server.SendAsync(Set([1]), Large, CancellationToken.None);
+            network.SetLink(Client, Server, InProcessLinkState.Silent);
+            Task<PeerReply> asked = server.SendAsync(Set([1, 2]), Large, CancellationToken.None).AsTask();
+            await Task.Delay(Latency * 2, _time);
+
+            network.StopMember(Server);
+            network.SetLink(Client, Server, InProcessLinkState.Refused);
+
+            (await FaultAsync(asked)).Failure.ShouldBe(PeerFailure.Unreachable);
+            _taken.ShouldBe([1]);
         });
 
     ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
@@ -123,6 +142,9 @@ public sealed class SimulatedNetworkTests : IPeerHandler
             var network = new SimulatedNetwork(_time, () => Latency);
             await test(network, Connect(network));
         });
+
+    private ISimulatedNetwork CreateNetwork(bool hasConnections) =>
+        hasConnections ? new SimulatedNetwork(_time, () => Latency) : new InProcessTransport(_time);
 
     private IPeer Connect(ISimulatedNetwork network)
     {
