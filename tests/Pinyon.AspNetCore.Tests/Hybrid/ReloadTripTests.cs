@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
@@ -27,18 +28,23 @@ public sealed class ReloadTripTests
             await trio.ShouldAllHaveAsync("new");
         });
 
-    [Fact]
-    public void The_instance_that_has_reloaded_a_key_serves_it_without_a_request() => Trio.Run(async trio =>
+    [Theory]
+    [InlineData(3)]
+    [InlineData(8)]
+    public void Each_other_instance_needs_one_get_after_a_reload(int instances) => Trio.Run(async trio =>
     {
+        while (trio.All.Length < instances) await trio.Cluster.AddAsync();
+        await trio.PassAsync(5);
+        VirtualNode owner = trio.Cluster.GetOwner(Trio.Key);
+        PinyonHybridCache loader = trio.Cluster.Nodes.First(node => node != owner).Get<PinyonHybridCache>();
         await trio.WarmAsync("old");
-        await trio.B.RemoveByTagAsync("tree");
-        await trio.GetAsync(trio.A, "new", FactorySeconds);
-        int gets = CountGets();
+        await loader.RemoveByTagAsync("tree");
+        await trio.GetAsync(loader, "new", FactorySeconds);
+        int gets = trio.Cluster.Network.GetRequestCount(owner.Member, PeerOperation.Get);
 
-        (await trio.GetAsync(trio.A, "newer")).ShouldBe("new");
+        await trio.WarmAsync("new");
 
-        CountGets().ShouldBe(gets);
-
-        int CountGets() => trio.Cluster.Network.GetRequestCount(trio.Nodes[0].Member, PeerOperation.Get);
+        // Neither the owner nor the loader needs one.
+        (trio.Cluster.Network.GetRequestCount(owner.Member, PeerOperation.Get) - gets).ShouldBe(instances - 2);
     });
 }

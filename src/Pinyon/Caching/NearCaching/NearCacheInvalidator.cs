@@ -115,25 +115,30 @@ internal sealed class NearCacheInvalidator(
     public void InvalidateAfterLoad(in CacheKey key)
     {
         changeCounters.Increment(key.Hash);
-        StartInvalidation(key);
+        StartInvalidation(key, isCharged: true);
     }
 
-    /// <summary>Starts invalidating the other members' copies of a key, and does not wait for them.</summary>
-    public void StartInvalidation(in CacheKey key)
-    {
-        // Send no invalidation if no member has the key in its near cache. This check cannot miss a member that is
-        // reading the old value right now, because members are registered before they read (see TrackingTable).
-        if (table.GetHolders(key.Hash, node.Time.Now) == 0) return;
-
-        Task invalidation = InvalidateInBackgroundAsync(key.Copy()); // It can outlive the request's buffer.
-        _backgroundInvalidations[invalidation] = true;
-        node.Tasks.Observe(RemoveWhenCompletedAsync(invalidation));
-    }
+    /// <summary>
+    /// Starts invalidating the other members' copies of a missing key, so that the write of its loaded value need not
+    /// wait for them. Only that write counts against the key's balance.
+    /// </summary>
+    public void InvalidateBeforeLoad(in CacheKey key) => StartInvalidation(key, isCharged: false);
 
     public ValueTask DisposeAsync()
     {
         _shutdown.Cancel();
         return new ValueTask(Task.WhenAll(_backgroundInvalidations.Keys));
+    }
+
+    private void StartInvalidation(in CacheKey key, bool isCharged)
+    {
+        // Send no invalidation if no member has the key in its near cache. This check cannot miss a member that is
+        // reading the old value right now, because members are registered before they read (see TrackingTable).
+        if (table.GetHolders(key.Hash, node.Time.Now) == 0) return;
+
+        Task invalidation = InvalidateInBackgroundAsync(key.Copy(), isCharged); // It outlives its request's buffer.
+        _backgroundInvalidations[invalidation] = true;
+        node.Tasks.Observe(RemoveWhenCompletedAsync(invalidation));
     }
 
     private async Task RemoveWhenCompletedAsync(Task invalidation)
@@ -148,13 +153,13 @@ internal sealed class NearCacheInvalidator(
         }
     }
 
-    private async Task InvalidateInBackgroundAsync(CacheKey key)
+    private async Task InvalidateInBackgroundAsync(CacheKey key, bool isCharged)
     {
         PeerItem[] items = [new(key)];
         try
         {
             using NearCacheWriteScope scope = await InvalidateAsync(
-                NearCacheWriteScope.Begin(table, items, node.Time.Now), _shutdown.Token);
+                NearCacheWriteScope.Begin(table, items, node.Time.Now, isCharged), _shutdown.Token);
         }
         catch (OperationCanceledException)
         {

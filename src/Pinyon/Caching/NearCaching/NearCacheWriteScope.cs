@@ -36,10 +36,10 @@ internal readonly struct NearCacheWriteScope : IDisposable
     /// Prevents members from caching the keys of <paramref name="items"/> until the returned scope ends, and collects
     /// the members that have already cached them.
     /// </summary>
-    public static NearCacheWriteScope Begin(TrackingTable table, PeerItem[] items, long now)
+    public static NearCacheWriteScope Begin(TrackingTable table, PeerItem[] items, long now, bool isCharged = true)
     {
         ulong holders = 0;
-        for (int i = 0; i < items.Length; i++) holders |= table.BeginWrite(items[i].Key.Hash, now);
+        for (int i = 0; i < items.Length; i++) holders |= table.BeginWrite(items[i].Key.Hash, now, isCharged);
         return new(table, items, holders);
     }
 

@@ -141,11 +141,14 @@ internal sealed class TrackingTable
     /// Marks the start of a write, which prevents members from adding the key to their near caches until
     /// <see cref="EndWrite"/> is called.
     /// </summary>
+    /// <param name="keyHash">The hash of the key.</param>
+    /// <param name="now">The current time in monotonic milliseconds.</param>
+    /// <param name="isCharged">Whether the write lowers the key's balance.</param>
     /// <returns>
     /// A bit mask of the members that have cached the key. The write must wait until each has acknowledged an
     /// invalidation or its read lease has expired.
     /// </returns>
-    public ulong BeginWrite(ulong keyHash, long now)
+    public ulong BeginWrite(ulong keyHash, long now, bool isCharged = true)
     {
         Stripe stripe = GetStripe(keyHash);
         lock (stripe.Lock)
@@ -158,8 +161,8 @@ internal sealed class TrackingTable
             }
 
             ulong holders = record.GetHolders(now);
-            int balance = Math.Max(MinBalance, record.Balance - 1 - BitOperations.PopCount(holders));
-            record = record.WithAccess(holders, balance, now);
+            int cost = isCharged ? 1 + BitOperations.PopCount(holders) : 0;
+            record = record.WithAccess(holders, Math.Max(MinBalance, record.Balance - cost), now);
             return holders;
         }
     }

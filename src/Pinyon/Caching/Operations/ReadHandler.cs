@@ -239,9 +239,8 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     {
         if (entry.IsMissing && item.WantsLoadLease)
         {
-            // The holders of the key's previous entry confirm while the caller loads, so its write need not wait.
             LoadLeaseGrant? lease = group.LoadLeases.TryGrant(item.Key);
-            if (lease is not null) group.NearCache?.Invalidator.StartInvalidation(item.Key);
+            if (lease is not null) group.NearCache?.Invalidator.InvalidateBeforeLoad(item.Key);
             return new PeerResult(PeerStatus.NotFound) { Detail = lease };
         }
 
