@@ -274,7 +274,9 @@ internal sealed class RespConnection : IDisposable
     public bool TryContinueTurn()
     {
         bool isFull = Output.Length >= _turnMaxOutput || Input.Length <= _turnMinInput;
-        if (!IsOpen || isFull || Session.NextCommandStartsAt > _turnEndsAt) return false;
+        bool isOverdue = Session.NextCommandStartsAt > _turnEndsAt;
+        if (isOverdue) _turns = MaxConsecutiveTurns;
+        if (!IsOpen || isFull || isOverdue) return false;
         WritePushesIfIdle();
         return true;
     }
@@ -373,7 +375,6 @@ internal sealed class RespConnection : IDisposable
         {
             DispatchResult result = _dispatcher.DispatchWindow(this);
             bool continues = TryContinueTurn();
-            if (Session.NextCommandStartsAt > _turnEndsAt) _turns = MaxConsecutiveTurns;
             if (result is not DispatchResult.Dispatched) return result is DispatchResult.NeedsInput;
             if (!continues) break;
         }

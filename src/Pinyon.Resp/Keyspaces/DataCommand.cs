@@ -65,7 +65,7 @@ internal sealed class DataCommand : Command
     public Func<CommandArguments, long, long>? CopiedLength { get; init; }
 
     /// <summary>
-    /// Whether the handler calls <see cref="Keyspace.Copy"/>, which needs the heap only in a buffer or a snapshot.
+    /// Whether the handler calls <see cref="Keyspace.Copy"/>, which reserves memory only in a buffer or a snapshot.
     /// </summary>
     public bool CopiesEntry { get; init; }
 

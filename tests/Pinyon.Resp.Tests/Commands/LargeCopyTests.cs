@@ -26,7 +26,7 @@ public sealed class LargeCopyTests
 
             (await client.RequestAsync("GET", key)).Bytes.ShouldBe(Value);
             (await client.CallAsync("TTL", key)).ShouldBe(":100");
-            (await client.CallAsync("PINYON.TAGS", key)).ShouldStartWith("[first");
+            (await client.CallAsync("PINYON.TAGS", key)).ShouldBe(key is "a" ? "[first, second]" : "[first]");
         });
 
     [Fact]

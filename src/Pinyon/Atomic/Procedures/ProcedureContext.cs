@@ -324,6 +324,7 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     public WriteStatus Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes)
     {
         if (!TryTouch(source, out EntryMetadata entry)) return WriteStatus.NotFound;
+        if (entry.Length > EntryEditor.MaxOrdinaryCopyLength) Meter.EndSlice(); // A shared thread must not wait.
         CacheKey sourceKey = GetKey(source).Key;
         ref DeclaredKey declared = ref BeginWrite(target, entry.Length);
         ulong conflictingVersion = 0;

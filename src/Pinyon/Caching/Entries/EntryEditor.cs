@@ -13,8 +13,11 @@ namespace Pinyon.Entries;
 internal sealed class EntryEditor(
     EntryReader reader, LargeValueStore largeValues, EntryWriter writer, ExpirationPolicy times, MonotonicTime time)
 {
-    /// <summary>The length above which a collection is copied regardless of the store's limit for transfers.</summary>
-    private const int MaxOrdinaryCopyLength = 1 << 20;
+    /// <summary>
+    /// The length above which a copy can wait for other copies, and a collection is copied regardless of the store's
+    /// limit for transfers.
+    /// </summary>
+    public const int MaxOrdinaryCopyLength = 1 << 20;
 
     /// <summary>
     /// Lets one large value at a time be copied on the heap or beyond the store's limit for transfers. One value per
@@ -202,7 +205,7 @@ internal sealed class EntryEditor(
         var sourceChanged = new WriteResult(WriteStatus.ConditionFailed, 0);
         if (length > maxBufferLength) return reader.Peek(source).VisibleVersion != oldVersion ? sourceChanged : result;
 
-        using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
+        using Lock.Scope scope = length > MaxOrdinaryCopyLength ? LargeBufferLock.EnterScope() : default;
         byte[] buffer = isLarge ? ByteArrays.Allocate(length) : BytePool.Shared.Rent(length);
         try
         {
