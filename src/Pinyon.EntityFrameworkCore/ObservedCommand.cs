@@ -100,6 +100,11 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             rowCount = base.ExecuteNonQuery(parameterObject);
             return rowCount.Value;
         }
+        catch (Exception error)
+        {
+            probe?.OnFailure(error);
+            throw;
+        }
         finally
         {
             CloseAndReportAsync(parameterObject, rowCount, probe, wasClosed, isAsync: false).ThrowIfFailed();
@@ -122,6 +127,11 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             BeginRead(parameterObject, use)?.Abandon();
             rowCount = await base.ExecuteNonQueryAsync(parameterObject, cancellationToken);
             return rowCount.Value;
+        }
+        catch (Exception error)
+        {
+            probe?.OnFailure(error);
+            throw;
         }
         finally
         {

@@ -289,11 +289,11 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
             return await Record.ExceptionAsync(() => db.SaveChangesAsync()) is null;
         });
 
-        monitor.Positions.ShouldBeNull();
+        await Wait.UntilAsync(() => monitor.Positions is null);
     }
 
     [Fact]
-    public async Task A_save_keeps_its_errors_and_does_not_fail_with_the_probe()
+    public async Task A_save_keeps_its_errors_and_needs_no_procedural_language()
     {
         await using Shop shop = await StartAsync(setup: """
             ALTER TABLE "Reviews" ALTER CONSTRAINT "FK_Reviews_Products_ProductId" DEFERRABLE INITIALLY DEFERRED
@@ -535,8 +535,8 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
             CREATE ROLE {role} LOGIN PASSWORD '{TestDatabase.Password}'; GRANT ALL ON "Products" TO {role};
             REVOKE ALL ON FUNCTION pg_logical_emit_message(bool, text, text) FROM PUBLIC
             """);
-        shop.GetMonitor().OnFailedProbe();
-        await shop.ReadCountersAsync();
+        shop.GetMonitor().OnRefusedProbe();
+        await Wait.UntilAsync(() => shop.GetMonitor().Functions is not null);
         await Wait.UntilAsync(() => shop.GetMonitor().FindListenerMarkers().Length > 0);
         await using var db = new ShopContext(shop.Get<DbContextOptions<ShopContext>>());
         db.Database.SetConnectionString($"{_connection};Username={role};Pooling=false");

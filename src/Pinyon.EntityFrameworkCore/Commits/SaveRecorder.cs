@@ -26,9 +26,10 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         {
             return inner.Execute(Record(commandBatches, commands, probe, connection), connection);
         }
-        catch
+        catch (Exception error)
         {
             hasFailed = true;
+            probe?.OnFailure(error);
             throw;
         }
         finally
@@ -54,9 +55,10 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
             IEnumerable<ModificationCommandBatch> recorded = Record(commandBatches, commands, probe, connection);
             return await inner.ExecuteAsync(recorded, connection, cancellationToken);
         }
-        catch
+        catch (Exception error)
         {
             hasFailed = true;
+            probe?.OnFailure(error);
             throw;
         }
         finally

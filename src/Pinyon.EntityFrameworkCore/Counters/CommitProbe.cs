@@ -1,3 +1,4 @@
+using System.Data;
 using System.Data.Common;
 using System.Globalization;
 using System.Text;
@@ -15,8 +16,8 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 /// write is a whole transaction, its last statement also returns the rows' new values.
 /// </summary>
 /// <remarks>
-/// The statement is a <c>SELECT</c> without <c>FROM</c>, which is cheap to plan. Its error would fail the write, so it
-/// calls only the <see cref="ProbeFunctions"/>, which accept the ID or name of a table that no longer exists.
+/// The statement is a <c>SELECT</c> that is cheap to plan. Its error would fail the write, so it uses only what
+/// <see cref="ProbeFunctions"/> has checked. Those functions accept the ID or name of a table that no longer exists.
 /// </remarks>
 internal sealed class CommitProbe : IDisposable
 {
@@ -31,6 +32,7 @@ internal sealed class CommitProbe : IDisposable
 
     private readonly CommandObserver _observer;
     private readonly DatabaseMonitor _monitor;
+    private readonly ProbeFunctions _functions;
     private readonly DbConnection _connection;
     private readonly CountedRows _rows;
     private readonly bool _isWholeTransaction;
@@ -44,10 +46,15 @@ internal sealed class CommitProbe : IDisposable
     private CancellationToken _cancellation;
 
     private CommitProbe(
-        CommandObserver observer, DatabaseMonitor monitor, CountedRows rows, IRelationalConnection connection)
+        CommandObserver observer,
+        DatabaseMonitor monitor,
+        ProbeFunctions functions,
+        CountedRows rows,
+        IRelationalConnection connection)
     {
         _observer = observer;
         _monitor = monitor;
+        _functions = functions;
         _rows = rows;
         _connection = connection.DbConnection;
         _isWholeTransaction = connection.CurrentTransaction is null && !ConnectionInspector.HasTransaction(_connection);
@@ -77,8 +84,8 @@ internal sealed class CommitProbe : IDisposable
             else BlockingCall.Run(_ => monitor.WaitForStartAsync(), BlockingCall.NoTimeout);
         }
 
-        return monitor?.Positions is { } positions
-            ? new CommitProbe(observer, monitor, new CountedRows(monitor, positions), connection)
+        return monitor is { Positions: { } positions, Functions: { } functions }
+            ? new CommitProbe(observer, monitor, functions, new CountedRows(monitor, positions), connection)
             : null;
     }
 
@@ -107,7 +114,7 @@ internal sealed class CommitProbe : IDisposable
 
         _isBeforeLastCommand = true;
         bool mayDefer = _rows.RunsTriggers && _rows.Positions.Catalog.HasDeferrableTrigger;
-        bool canRead = !mayDefer && _rows.Positions.Functions.CanReadRows;
+        bool canRead = !mayDefer && _functions.CanReadRows;
         return _values = canRead ? new NewValueProbe(_rows.Positions) : null;
     }
 
@@ -119,7 +126,7 @@ internal sealed class CommitProbe : IDisposable
         if (!isLast) _values = null;
 
         _isInDoubt |= _unanswered is not null;
-        if (command.Connection != _connection || HasPositionalParameter(command))
+        if (command.Connection != _connection || !AllowsSeveralStatements(command))
         {
             _isInDoubt = true;
             return false;
@@ -132,7 +139,7 @@ internal sealed class CommitProbe : IDisposable
         StringBuilder sql = TakeBuilder().Append(isTerminated ? "\nSELECT " : "\n;SELECT ");
         AppendCounters(sql);
         _values?.AppendTo(sql, command);
-        if (isLast && _rows.HasOnlyOwnRows && _rows.Positions.Functions.CanLogMessages) AppendMarkers(sql);
+        if (isLast && _rows.HasOnlyOwnRows && _functions.CanLogMessages) AppendMarkers(sql);
         command.CommandText = Concat(command.CommandText, text.Length, sql);
         return true;
     }
@@ -204,11 +211,18 @@ internal sealed class CommitProbe : IDisposable
         _values?.AddValuesTo(changes);
     }
 
+    /// <summary>Stops the probes of later writes if the server may have refused the appended statement.</summary>
+    public void OnFailure(Exception error)
+    {
+        // These classes of codes stand for a missing object or right, and for an unsupported feature.
+        string? code = (error as DbException ?? error.InnerException as DbException)?.SqlState;
+        if (_unanswered is not null && code is ['4', '2', ..] or ['0', 'A', ..]) _monitor.OnRefusedProbe();
+    }
+
     public void Dispose()
     {
         _observer.Probe = null;
-        if (_unanswered is not null) _monitor.OnFailedProbe();
-        else if (_values is { IsCatalogOutdated: true }) _monitor.Refresh();
+        if (_values is { IsCatalogOutdated: true }) _monitor.Refresh();
     }
 
     private static bool IsAtAnswer(DbDataReader reader) => reader.FieldCount > 0 && reader.GetName(0) is FirstColumn;
@@ -221,15 +235,18 @@ internal sealed class CommitProbe : IDisposable
         return ValueTask.CompletedTask;
     }
 
-    // Npgsql sends several statements only if all parameters have names.
-    private static bool HasPositionalParameter(DbCommand command)
+    // Npgsql sends several statements only if all parameters are inputs with names.
+    private static bool AllowsSeveralStatements(DbCommand command)
     {
         for (int i = 0; i < command.Parameters.Count; i++)
         {
-            if (command.Parameters[i].ParameterName.Length == 0) return true;
+            if (command.Parameters[i] is not { ParameterName.Length: > 0, Direction: ParameterDirection.Input })
+            {
+                return false;
+            }
         }
 
-        return false;
+        return true;
     }
 
     private static StringBuilder TakeBuilder() => (_threadBuilder ??= new StringBuilder()).Clear();
@@ -256,7 +273,7 @@ internal sealed class CommitProbe : IDisposable
         }
         else
         {
-            sql.Append(", (SELECT string_agg(oid || ' ' || n, ' ') FROM pg_class, LATERAL (SELECT ");
+            sql.Append(", (SELECT string_agg(concat(oid, ' ', n), ' ') FROM pg_class, LATERAL (SELECT ");
             AppendRowCount(sql, "oid", quote: "");
             sql.Append(") AS c (n) WHERE oid >= 16384 AND relkind = 'r' AND n > 0)");
         }

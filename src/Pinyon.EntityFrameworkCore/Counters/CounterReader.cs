@@ -136,8 +136,12 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
     /// <summary>The result of <see cref="DatabaseIdentity"/> in the latest reading.</summary>
     public string Identity { get; private set; } = "";
 
-    /// <summary>The functions that writes can call, or null before the first reading.</summary>
-    public ProbeFunctions? Functions { get; private set; }
+    /// <summary>The functions that writes can call, or null until a reading has checked them.</summary>
+    public ProbeFunctions? Functions
+    {
+        get => Volatile.Read(ref _functionDoubts) == 0 ? field : null;
+        private set;
+    }
 
     /// <summary>Returns the <see cref="CounterReading.Database"/> of a <see cref="DatabaseIdentity"/>.</summary>
     public static ulong GetDatabaseId(string identity, string name) =>

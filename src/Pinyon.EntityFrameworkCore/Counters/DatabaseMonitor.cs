@@ -67,6 +67,9 @@ internal sealed class DatabaseMonitor
     /// </summary>
     public DatabasePositions? Positions { get; private set; }
 
+    /// <inheritdoc cref="CounterReader.Functions"/>
+    public ProbeFunctions? Functions => _reader.Functions;
+
     /// <summary>The start of the latest reading whose ranges have been offered to the cluster.</summary>
     public long SharedAt { get; private set; }
 
@@ -117,11 +120,11 @@ internal sealed class DatabaseMonitor
     public bool Refresh() =>
         _schedule.TryRefresh(Positions is null && Link.Problem is null ? ReadingInterval : RefreshInterval);
 
-    /// <summary>Records that a write has failed, which it would if the server no longer allowed its probe.</summary>
-    public void OnFailedProbe()
+    /// <summary>Lets writes go without a probe until a reading has checked the <see cref="Functions"/> again.</summary>
+    public void OnRefusedProbe()
     {
         _reader.ForgetFunctions();
-        Refresh();
+        _schedule.Wake();
     }
 
     /// <summary>Records that a query has read a table without a stamp, or any table if the name is null.</summary>
@@ -277,7 +280,6 @@ internal sealed class DatabaseMonitor
             Positions = new DatabasePositions(reading.Database, _reader.Identity, reading.Catalog, _ledger.GetStamps())
             {
                 Counters = reading.Counters,
-                Functions = _reader.Functions!,
             };
             Link.OnReading();
 

@@ -18,8 +18,6 @@ internal sealed record DatabasePositions(
     /// <summary>The <see cref="CounterReading.Counters"/>, whose files are as recent as the catalog.</summary>
     public required IReadOnlyDictionary<uint, TableCounter> Counters { get; init; }
 
-    public required ProbeFunctions Functions { get; init; }
-
     /// <inheritdoc cref="ProbedTable.TryCreate"/>
     public ProbedTable? FindProbed(ITable table) => _probed.GetOrAdd(table, ProbedTable.TryCreate, this);
 

@@ -13,7 +13,8 @@ internal sealed record ProbeFunctions(bool CanReadRows, bool CanLogMessages)
         ", ",
         ArePublic(
             "pg_stat_force_next_flush", "pg_postmaster_start_time", "txid_current_if_assigned",
-            "pg_stat_get_xact_tuples_inserted", "pg_stat_get_xact_tuples_updated", "pg_stat_get_xact_tuples_deleted"),
+            "pg_stat_get_xact_tuples_inserted", "pg_stat_get_xact_tuples_updated", "pg_stat_get_xact_tuples_deleted",
+            "concat", "concat_ws", "string_agg") + " AND has_table_privilege('public', 'pg_class', 'SELECT')",
         ArePublic(
             "to_regclass", "to_regnamespace", "has_schema_privilege", "has_table_privilege", "row_security_active",
             "pg_relation_filenode", "pg_identify_object_as_address", "current_setting", "query_to_xml"),
