@@ -207,7 +207,8 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         // Migrate runs some commands at every start. Only a real migration writes a row, to its history table.
         bool hasNoEffect = execution.CommandSource is CommandSource.Migrations
             ? rowCount is not > 0
-            : rowCount == 0 && FootprintRecorder.Find(CommandText).NeedsAffectedRows;
+            : rowCount == 0 && FootprintRecorder.Find(CommandText).NeedsAffectedRows
+                && probe is not { MayHaveTriggered: true };
         probe?.AddOwnRows(FootprintRecorder.Find(CommandText).Target!.Table.Name, rowCount ?? 0);
         if (_changes is not null) probe?.AddResultsTo(_changes);
         if (rowCount is null) _changes?.MarkUnconfirmed();

@@ -187,6 +187,41 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Theory]
+    [InlineData("""CREATE TRIGGER t BEFORE DELETE ON "Brands" FOR EACH ROW EXECUTE FUNCTION reprice()""", 1, false)]
+    [InlineData("""CREATE TRIGGER t BEFORE DELETE ON "Brands" FOR EACH ROW EXECUTE FUNCTION reprice()""", 1, true)]
+    [InlineData("""CREATE TRIGGER t AFTER DELETE ON "Brands" EXECUTE FUNCTION reprice()""", -1, false)]
+    [InlineData($"""CREATE RULE r AS ON DELETE TO "Brands" DO INSTEAD {SetPrice}""", 1, false)]
+    public async Task A_delete_of_no_row_invalidates_what_its_trigger_changes(string setup, int id, bool inTransaction)
+    {
+        await using Shop shop = await StartAsync(setup: Trigger + setup);
+        await shop.ReadPriceAsync(1);
+        await using ShopContext db = shop.Open();
+        await using var transaction = inTransaction ? await db.Database.BeginTransactionAsync() : null;
+
+        (await db.Brands.Where(brand => brand.Id == id).ExecuteDeleteAsync()).ShouldBe(0);
+        if (transaction is not null) await transaction.CommitAsync();
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(7);
+        await AgeAsync(shop);
+        (await shop.ReadPriceAsync(1), shop.Loads).ShouldBe((7, 2));
+    }
+
+    [Fact]
+    public async Task A_delete_of_no_row_invalidates_nothing_if_its_trigger_has_not_run()
+    {
+        await using Shop shop = await StartAsync(setup: $"""
+            {Trigger} CREATE TRIGGER t AFTER DELETE ON "Products" FOR EACH ROW EXECUTE FUNCTION reprice()
+            """);
+        await shop.ReadPriceAsync(1);
+        await using ShopContext db = shop.Open();
+
+        await db.Products.Where(product => product.Cents < 0).ExecuteDeleteAsync();
+
+        await shop.ReadPriceAsync(1);
+        shop.Loads.ShouldBe(1);
+    }
+
+    [Theory]
     [InlineData("view in the model")]
     [InlineData("view mapped as a table")]
     [InlineData("Dapper")]

@@ -61,6 +61,9 @@ internal sealed class CommitProbe : IDisposable
         observer.Probe = this;
     }
 
+    /// <summary>Whether a trigger or rule can have changed rows, even if the write itself has affected none.</summary>
+    public bool MayHaveTriggered => _rows.RunsTriggers && _rows.Transaction != 0;
+
     /// <summary>Starts probing the writes on an open connection, unless its server is not known to count.</summary>
     /// <remarks>
     /// An instance's first write waits for its first reading. It could not be reported otherwise, so each deployment

@@ -31,9 +31,10 @@ internal static class ShortLifeNotices
 
     public static DependencyNotice ForeignWrites { get; } = Create(
         "foreign_writes",
-        "Rows keep changing outside this cluster's EF Core saves, or behind a view that the model maps as a table. To "
-        + "keep more hits, call AddPostgreSqlListener, or give the other writer AddEntityFrameworkCore and the same "
-        + "ClusterName. After an instance was stopped or paused, its missing reports can cause this for a minute.");
+        "PostgreSQL keeps counting changed rows that no successful save of this cluster explains. They come from "
+        + "another writer, raw SQL, failed saves, rollbacks, or a view that the model maps as a table. To keep more "
+        + "hits, call AddPostgreSqlListener, or give another writer AddEntityFrameworkCore and the same ClusterName. "
+        + "After an instance was stopped or paused, its missing reports can cause this for a minute.");
 
     public static DependencyNotice Unreadable(string reason) => Create(
         "unreadable_counters",
