@@ -35,7 +35,8 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
         for (int i = 0; i < _sources.Length; i++)
         {
             using var members = new SourceReader(keyspace, _arguments[i + 1], OpenMode.Write);
-            _sources[i] = new Source(i + 1, members.Count, Weight: 1);
+            int count = (keyspace.View as SnapshotView)?.GetFullCount(_arguments[i + 1]) ?? members.Count;
+            _sources[i] = new Source(i + 1, count, Weight: 1);
         }
 
         return ParseOptions(_arguments.Skip(1 + _sources.Length), acceptsWithScores);

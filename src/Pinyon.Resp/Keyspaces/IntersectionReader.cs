@@ -1,3 +1,4 @@
+using System.Buffers.Text;
 using Pinyon.Messages;
 using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
@@ -47,7 +48,14 @@ internal sealed class IntersectionReader(
             ? await QueryAsync("zrange", smallest.Key, ["0"u8.ToArray(), "-1"u8.ToArray()])
             : await QueryAsync("smembers", smallest.Key, []);
         members = members.ConvertAll(GetContent);
-        foreach (KeySnapshot source in large) snapshots.Add(await ReadCommonMembersAsync(source, members));
+        foreach (KeySnapshot source in large)
+        {
+            // The sizes of the sources decide in which order their scores are combined.
+            KeySnapshot common = await ReadCommonMembersAsync(source, members);
+            if (acceptsSortedSets && common.Entry is not null) common.FullCount = await CountAsync(source);
+            snapshots.Add(common);
+        }
+
         return [.. snapshots];
 
         bool IsValid(EntryType? type) => type is EntryType.Set || (acceptsSortedSets && type is EntryType.SortedSet);
@@ -97,6 +105,15 @@ internal sealed class IntersectionReader(
         KeySnapshot reduced = await build(CreateCall(hasScores ? "zadd" : "sadd", source.Key, common));
         reduced.Change = SnapshotChange.None;
         return reduced;
+    }
+
+    private async ValueTask<int> CountAsync(KeySnapshot source)
+    {
+        string query = GetEntryType(source) is EntryType.SortedSet ? "zcard" : "scard";
+        ReadOnlyMemory<byte> reply = await send(CreateCall(query, source.Key, []));
+        return reply.Span is [(byte)':', .. var digits, _, _] && Utf8Parser.TryParse(digits, out int count, out _)
+            ? count
+            : throw Malformed();
     }
 
     // Returns the encoded elements of the array with which a command replies.

@@ -59,6 +59,9 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
 
     public BufferedView? CreateBuffer() => null;
 
+    /// <inheritdoc cref="KeySnapshot.FullCount"/>
+    public int? GetFullCount(ReadOnlySpan<byte> key) => Find(key).FullCount;
+
     public long GetLockTime(ReadOnlySpan<byte> key) => Find(key).LockTime ?? Now;
 
     public void SetLockTime(ReadOnlySpan<byte> key, long time) => Find(key).LockTime = time;

@@ -21,7 +21,7 @@ public sealed class ApprovedProtocolTests
     /// <summary>The fields of messages that stay on their node.</summary>
     private static readonly string[] LocalFields =
     [
-        "PeerItem.Stream", "PeerResult.Stream", "GroupAnnouncement.Repetition",
+        "PeerItem.Stream", "PeerResult.Stream", "GroupAnnouncement.Repetition", "KeySnapshot.FullCount",
     ];
 
     private static readonly Type[] MessageTypes =

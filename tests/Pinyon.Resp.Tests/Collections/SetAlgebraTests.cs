@@ -48,6 +48,29 @@ public sealed class SetAlgebraTests
         (await client.CallAsync("ZINTERCARD 3 z0 s1 z2")).ShouldBe($":{common.Length}");
     });
 
+    // Redis combines the sources from the smallest to the largest, which matters for infinities and for rounding.
+    [Theory]
+    [InlineData("ZINTER 2 L S WEIGHTS 1 0 WITHSCORES", "5 1 inf", "[x, 5]")]
+    [InlineData("ZINTER 3 L M S WITHSCORES", "inf -inf 1", "[x, 0]")]
+    [InlineData("ZINTER 3 L M S WITHSCORES", "0.1 0.2 0.3", "[x, 0.59999999999999998]")]
+    public void An_intersection_has_the_same_scores_on_any_owners(string command, string scores, string expected) =>
+        RespCluster.Run(3, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            int[] sizes = [3_000, 2_000, 5];
+            string[] keys = [.. sizes.Select((_, i) => cluster.KeyOwnedBy(i))];
+            for (int i = 0; i < keys.Length; i++)
+            {
+                IEnumerable<string> others = Enumerable.Range(0, sizes[i]).SelectMany(n => new[] { "0", $"m{i}:{n}" });
+                await client.CallAsync(["ZADD", keys[i], scores.Split(' ')[i], "x", .. others]);
+            }
+
+            string[] words = Array.ConvertAll(
+                command.Split(' '), word => word switch { "L" => keys[0], "M" => keys[1], "S" => keys[2], _ => word });
+
+            (await client.CallAsync([.. words])).ShouldBe(expected);
+        });
+
     [Fact]
     public void A_member_that_several_small_sets_have_is_subtracted_once() => RespCluster.Run(1, cluster =>
         cluster.Connect().ExpectAsync("""

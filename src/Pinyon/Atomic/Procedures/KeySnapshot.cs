@@ -22,6 +22,9 @@ internal sealed class KeySnapshot(CacheKey key)
     /// <summary>The entry's value. It is empty if only the metadata was read.</summary>
     public ReadOnlyMemory<byte> Value { get; set; }
 
+    /// <summary>The size of a collection of which <see cref="Value"/> has only some members, or else null.</summary>
+    public int? FullCount { get; set; }
+
     public SnapshotChange Change { get; set; }
 
     /// <summary>Returns a snapshot that can be changed independently. It shares the immutable value.</summary>
