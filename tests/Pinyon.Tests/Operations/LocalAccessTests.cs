@@ -33,7 +33,7 @@ public sealed class LocalAccessTests
         WriteSequence[] UseSequences()
         {
             WriteSequence[] all =
-                [.. Enumerable.Range(0, 1_000).Select(_ => WriteSequence.Begin(null, group.Replicas, views: null!))];
+                [.. Enumerable.Range(0, 1_000).Select(_ => WriteSequence.Begin(null, group.Replicas, node.Views))];
             foreach (WriteSequence sequence in all) sequence.Dispose();
             return all;
         }

@@ -50,6 +50,9 @@ internal sealed class WriteSequence : IDisposable
     private NearCacheWriteScope _invalidation;
     private bool _mayApply;
 
+    /// <summary>The value of <see cref="PauseDetector.LongPauseEndedAt"/> when the sequence began.</summary>
+    private long _longPauseEndedAt;
+
     private WriteSequence()
     {
     }
@@ -70,6 +73,7 @@ internal sealed class WriteSequence : IDisposable
         sequence._nearCache = nearCache;
         sequence._replicas = replicas;
         sequence._views = views;
+        sequence._longPauseEndedAt = views.Pauses.LongPauseEndedAt;
         return sequence;
     }
 
@@ -133,6 +137,7 @@ internal sealed class WriteSequence : IDisposable
     }
 
     /// <summary>Step 4. Completes when every awaited replica has stored the changes or has timed out.</summary>
+    /// <exception cref="CacheException">This node was paused for so long that the changes may be lost.</exception>
     public ValueTask<PeerResult> ReplicateAsync() =>
         _changes.Count == 0 ? default : ReplicateAsync(result: default, endsSequence: false);
 
@@ -180,7 +185,12 @@ internal sealed class WriteSequence : IDisposable
             await _replicas.PlanRetriesAsync(_calls, _changes, _reissued, deadline, attempt);
         }
 
-        return Finish(result);
+        // The replica that has not answered may be the owner by now, and may have applied updates without the changes.
+        _views.Pauses.HasUnhandledPause();
+        if (_views.Pauses.LongPauseEndedAt == _longPauseEndedAt || _replicas.AwaitedCount == 0) return Finish(result);
+        throw new CacheException(
+            CacheFailure.OutcomeUnknown,
+            "The write may be lost, because the key's owner was paused for so long that its replica could take over.");
     }
 
     private async ValueTask SendInvalidationsAsync(PeerRequest request)

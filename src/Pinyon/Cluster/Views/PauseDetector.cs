@@ -23,12 +23,19 @@ internal sealed class PauseDetector(MonotonicTime time, bool isSystemClock)
     private long _checkDueAt = time.Now + (long)MinPause.TotalMilliseconds;
     private long _resumedAt;
     private long _handledResumeAt;
+    private long _longPauseEndedAt;
+
+    /// <summary>The shortest pause after which other members may also have updated this node's keys.</summary>
+    public TimeSpan LongPause { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>The time by which a gap must exceed <see cref="MinPause"/> to count as a pause.</summary>
     public TimeSpan GracePeriod { get; set; }
 
     /// <summary>The monotonic time at which the latest pause ended, or 0 if there was none.</summary>
     public long ResumedAt => Volatile.Read(ref _resumedAt);
+
+    /// <summary>The same for the latest <see cref="LongPause"/> that a check has found.</summary>
+    public long LongPauseEndedAt => Volatile.Read(ref _longPauseEndedAt);
 
     private bool IsUnhandled => ResumedAt > Volatile.Read(ref _handledResumeAt);
 
@@ -53,7 +60,17 @@ internal sealed class PauseDetector(MonotonicTime time, bool isSystemClock)
     private void Check(long tickCount)
     {
         long now = time.Now;
-        if (now >= Volatile.Read(ref _checkDueAt)) Atomic.Raise(ref _resumedAt, now);
+        long lateBy = now - Volatile.Read(ref _checkDueAt);
+        if (lateBy >= 0)
+        {
+            if (TimeSpan.FromMilliseconds(lateBy) + MinPause + GracePeriod >= LongPause)
+            {
+                Atomic.Raise(ref _longPauseEndedAt, now);
+            }
+
+            Atomic.Raise(ref _resumedAt, now);
+        }
+
         Atomic.Raise(ref _checkDueAt, now + (long)(MinPause + GracePeriod).TotalMilliseconds);
         Volatile.Write(ref _checkedTickCount, tickCount);
     }

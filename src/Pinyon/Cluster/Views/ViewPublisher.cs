@@ -87,7 +87,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         _linkObserver = linkObserver;
         OldViewTimeout = options.RequestTimeout < MaxOldViewTimeout ? options.RequestTimeout : MaxOldViewTimeout;
         ReadLeases = new ReadLeaseGrantor(node.Clock, node.Time);
-        Pauses = new PauseDetector(node.Time, isSystemClock: node.TimeProvider == TimeProvider.System);
+        Pauses = new PauseDetector(node.Time, isSystemClock: node.TimeProvider == TimeProvider.System)
+        {
+            // The others' timeout keeps running in the moment that this node needs to return.
+            LongPause = options.UpdateFailoverTimeout - TimeSpan.FromSeconds(1),
+        };
         Clients = new ClientNodeRegistry(this, node);
         MembershipSnapshot snapshot = _membership.Current ?? throw new ArgumentException(
             $"{nameof(options.Membership)} has no members: its {nameof(IMembershipProvider.Current)} is null.",
