@@ -82,6 +82,27 @@ public sealed class CommitProbeTests(PostgresServer postgres) : IClassFixture<Po
         }
     }
 
+    [Theory]
+    [InlineData("""ALTER TABLE "Products" RENAME "Cents" TO renamed""")]
+    [InlineData("""
+        CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE insufficient_privilege; END';
+        CREATE TRIGGER refuse BEFORE UPDATE ON "Products" EXECUTE FUNCTION refuse()
+        """)]
+    public async Task An_error_of_the_write_itself_does_not_stop_the_probes_of_other_writes(string setup)
+    {
+        string connection = await postgres.NewDatabaseAsync();
+        await using Shop shop = await Shop.StartAsync(connection);
+        await shop.ReadCountersAsync();
+        ProbeFunctions? functions = shop.GetMonitor().Functions;
+        await ExecuteAsync(connection, setup);
+        await using ShopContext db = shop.Open();
+        db.Attach(new Product { Id = 1 }).Entity.Cents = 7;
+
+        await Should.ThrowAsync<DbUpdateException>(() => db.SaveChangesAsync());
+
+        shop.GetMonitor().Functions.ShouldNotBeNull().ShouldBeSameAs(functions);
+    }
+
     private sealed class ProcedureContext(DbContextOptions<ProcedureContext> options) : DbContext(options)
     {
         protected override void OnModelCreating(ModelBuilder modelBuilder) =>

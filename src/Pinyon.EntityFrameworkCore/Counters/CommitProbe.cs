@@ -217,9 +217,8 @@ internal sealed class CommitProbe : IDisposable
     /// <summary>Stops the probes of later writes if the server may have refused the appended statement.</summary>
     public void OnFailure(Exception error)
     {
-        // These classes of codes stand for a missing object or right, and for an unsupported feature.
-        string? code = (error as DbException ?? error.InnerException as DbException)?.SqlState;
-        if (_unanswered is not null && code is ['4', '2', ..] or ['0', 'A', ..]) _monitor.OnRefusedProbe();
+        DbException? cause = error as DbException ?? error.InnerException as DbException;
+        if (_unanswered is not null && cause is not null && ProbeFunctions.IsRefusal(cause)) _monitor.OnRefusedProbe();
     }
 
     public void Dispose()

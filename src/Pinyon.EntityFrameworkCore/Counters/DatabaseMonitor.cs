@@ -102,7 +102,7 @@ internal sealed class DatabaseMonitor
     {
         lock (_lock)
         {
-            if (Positions is not null && !IsLatestNewerThan(CatalogLifetime)) Refresh();
+            if (Positions is not null && (Functions is null || !IsLatestNewerThan(CatalogLifetime))) Refresh();
         }
     }
 

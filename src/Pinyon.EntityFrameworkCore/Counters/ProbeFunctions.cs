@@ -8,17 +8,35 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 internal sealed record ProbeFunctions(bool CanReadRows, bool CanLogMessages)
 {
     private const string FeatureNotSupported = "0A000";
+    private const string Catalog = "pg_class";
+    private const string MessageFunction = "pg_logical_emit_message";
 
-    private static readonly string Query = "SELECT " + string.Join(
-        ", ",
-        ArePublic(
-            "pg_stat_force_next_flush", "pg_postmaster_start_time", "txid_current_if_assigned",
-            "pg_stat_get_xact_tuples_inserted", "pg_stat_get_xact_tuples_updated", "pg_stat_get_xact_tuples_deleted",
-            "concat", "concat_ws", "string_agg") + " AND has_table_privilege('public', 'pg_class', 'SELECT')",
-        ArePublic(
-            "to_regclass", "to_regnamespace", "has_schema_privilege", "has_table_privilege", "row_security_active",
-            "pg_relation_filenode", "pg_identify_object_as_address", "current_setting", "query_to_xml"),
-        ArePublic("pg_logical_emit_message"));
+    private static readonly string[] CounterFunctions =
+    [
+        "pg_stat_force_next_flush", "pg_postmaster_start_time", "txid_current_if_assigned",
+        "pg_stat_get_xact_tuples_inserted", "pg_stat_get_xact_tuples_updated", "pg_stat_get_xact_tuples_deleted",
+        "concat", "concat_ws", "string_agg",
+    ];
+
+    private static readonly string[] RowFunctions =
+    [
+        "to_regclass", "to_regnamespace", "has_schema_privilege", "has_table_privilege", "row_security_active",
+        "pg_relation_filenode", "pg_identify_object_as_address", "current_setting", "query_to_xml",
+    ];
+
+    private static readonly string Query = $"""
+        SELECT {ArePublic(CounterFunctions)} AND has_table_privilege('public', '{Catalog}', 'SELECT'),
+            {ArePublic(RowFunctions)}, {ArePublic(MessageFunction)}
+        """;
+
+    /// <summary>Returns whether an error is about a feature, function or table that a probe uses.</summary>
+    public static bool IsRefusal(DbException error)
+    {
+        // The class 42 stands for a missing object or right. Its messages name the object in every language.
+        string[] names = [.. CounterFunctions, .. RowFunctions, MessageFunction, Catalog];
+        return error.SqlState is FeatureNotSupported
+            || (error.SqlState is ['4', '2', ..] && names.Any(error.Message.Contains));
+    }
 
     /// <summary>Asks a server for its functions.</summary>
     /// <exception cref="UncountedException">A write could not return its counters.</exception>

@@ -17,8 +17,8 @@ internal static class ShortLifeNotices
 
     public static DependencyNotice CountersOff { get; } = Create(
         "counters_off",
-        "The server has track_counts off, distributes its tables, or does not let all roles call its statistics "
-        + $"functions. {Option}");
+        "The server has track_counts off, distributes its tables, or does not let all roles use its built-in "
+        + $"functions and pg_class. {Option}");
 
     public static DependencyNotice ManyDatabases { get; } = Create(
         "many_databases",
