@@ -180,8 +180,7 @@ internal sealed class GroupTransaction : IUncommittedKeys, IDisposable
         // need not wait for them, nor for the replicas.
         Task effects = status is PeerStatus.Executed ? Effects.RunAsync() : Task.CompletedTask;
         _procedures.TransactionLocks.Release(_holder);
-        if (keys.Length > 0) await sequence.ReplicateAsync();
-        await effects;
+        await Task.WhenAll(keys.Length > 0 ? sequence.ReplicateAsync().AsTask() : Task.CompletedTask, effects);
         if (clearFailure is null && (status is PeerStatus.Executed || !IsCleared)) return status;
         string detail = status is PeerStatus.Executed ? clearFailure!.Message : "The later writes ran out of memory.";
         throw new CacheException(CacheFailure.OutcomeUnknown, $"The outcome is partial after a clear. {detail}");

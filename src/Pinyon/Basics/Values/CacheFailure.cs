@@ -57,7 +57,7 @@ public enum CacheFailure
 
     /// <summary>
     /// A conditional write or an atomic update was sent, but no reply arrived. Or the key's owner froze for many
-    /// seconds before its replica had confirmed a write. The write was applied either once or not at all, and is never
+    /// seconds while a write waited for its replica. The write was applied either once or not at all, and is never
     /// retried automatically. Read the key before you try again.
     /// </summary>
     OutcomeUnknown,

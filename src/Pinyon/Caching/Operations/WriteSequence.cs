@@ -185,7 +185,7 @@ internal sealed class WriteSequence : IDisposable
             await _replicas.PlanRetriesAsync(_calls, _changes, _reissued, deadline, attempt);
         }
 
-        // The replica that has not answered may be the owner by now, and may have applied updates without the changes.
+        // After a long pause, a replica may be the owner, and may have applied updates without the changes.
         _views.Pauses.HasUnhandledPause();
         if (_views.Pauses.LongPauseEndedAt == _longPauseEndedAt || _replicas.AwaitedCount == 0) return Finish(result);
         throw new CacheException(

@@ -19,6 +19,11 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
         {
             results = (await running).Results;
         }
+        catch (CacheException error) when (error.Failure is CacheFailure.OutcomeUnknown)
+        {
+            call.Fail(batch.Indexes, error);
+            return;
+        }
         finally
         {
             // Leave the loader's thread, which a caller that blocks after its await would otherwise occupy.

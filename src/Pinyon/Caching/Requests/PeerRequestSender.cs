@@ -69,6 +69,10 @@ internal sealed class PeerRequestSender(
         {
             RecordFailure(call, pending, batch.Target, exception);
         }
+        catch (CacheException error) when (error.Failure is CacheFailure.OutcomeUnknown)
+        {
+            call.Fail(pending, error); // The batch was in a frame that this node has executed itself.
+        }
     }
 
     /// <summary>

@@ -231,6 +231,12 @@ internal sealed record RoutedRequest(
         FirstErrors[index] ??= Outcomes[index].Error;
     }
 
+    /// <summary>Records an error that is final for some items, so that nobody sends them again.</summary>
+    public void Fail(List<int> indexes, CacheException error)
+    {
+        foreach (int index in indexes) Outcomes[index] = ItemOutcome.FromError(error);
+    }
+
     /// <summary>Records a transport error. The batches of one request can call this method concurrently.</summary>
     public void RecordFailure(List<int> indexes, RequestTarget target, PeerException exception)
     {

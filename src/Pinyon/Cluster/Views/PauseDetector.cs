@@ -17,16 +17,19 @@ internal sealed class PauseDetector(MonotonicTime time, bool isSystemClock)
     /// <summary>The shortest pause after which other members may have considered this node down.</summary>
     public static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(900);
 
+    private static readonly TimeSpan ReturnMargin = TimeSpan.FromSeconds(1);
+
     private long _checkedTickCount;
 
     // These monotonic times only rise, because a thread can be paused between reading and recording the time.
+    private long _checkedAt = time.Now;
     private long _checkDueAt = time.Now + (long)MinPause.TotalMilliseconds;
     private long _resumedAt;
     private long _handledResumeAt;
     private long _longPauseEndedAt;
 
-    /// <summary>The shortest pause after which other members may also have updated this node's keys.</summary>
-    public TimeSpan LongPause { get; init; } = TimeSpan.MaxValue;
+    /// <summary>The time after which others update a silent node's keys. With zero, no pause counts as long.</summary>
+    public TimeSpan UpdateFailoverTimeout { private get; init; }
 
     /// <summary>The time by which a gap must exceed <see cref="MinPause"/> to count as a pause.</summary>
     public TimeSpan GracePeriod { get; set; }
@@ -34,7 +37,7 @@ internal sealed class PauseDetector(MonotonicTime time, bool isSystemClock)
     /// <summary>The monotonic time at which the latest pause ended, or 0 if there was none.</summary>
     public long ResumedAt => Volatile.Read(ref _resumedAt);
 
-    /// <summary>The same for the latest <see cref="LongPause"/> that a check has found.</summary>
+    /// <summary>The same for the latest pause after which other members may have updated this node's keys.</summary>
     public long LongPauseEndedAt => Volatile.Read(ref _longPauseEndedAt);
 
     private bool IsUnhandled => ResumedAt > Volatile.Read(ref _handledResumeAt);
@@ -57,20 +60,17 @@ internal sealed class PauseDetector(MonotonicTime time, bool isSystemClock)
     /// <summary>Records that the cluster view reflects the pause that ended at the given time.</summary>
     public void MarkHandled(long resumedAt) => Atomic.Raise(ref _handledResumeAt, resumedAt);
 
+    // The timeout of the other members keeps running in the moment that this node needs to return.
+    private bool IsLong(TimeSpan gap) =>
+        gap >= MinPause && UpdateFailoverTimeout > TimeSpan.Zero && gap + ReturnMargin >= UpdateFailoverTimeout;
+
     private void Check(long tickCount)
     {
         long now = time.Now;
-        long lateBy = now - Volatile.Read(ref _checkDueAt);
-        if (lateBy >= 0)
-        {
-            if (TimeSpan.FromMilliseconds(lateBy) + MinPause + GracePeriod >= LongPause)
-            {
-                Atomic.Raise(ref _longPauseEndedAt, now);
-            }
-
-            Atomic.Raise(ref _resumedAt, now);
-        }
-
+        long gap = now - Volatile.Read(ref _checkedAt);
+        if (IsLong(TimeSpan.FromMilliseconds(gap))) Atomic.Raise(ref _longPauseEndedAt, now);
+        if (now >= Volatile.Read(ref _checkDueAt)) Atomic.Raise(ref _resumedAt, now);
+        Atomic.Raise(ref _checkedAt, now);
         Atomic.Raise(ref _checkDueAt, now + (long)(MinPause + GracePeriod).TotalMilliseconds);
         Volatile.Write(ref _checkedTickCount, tickCount);
     }

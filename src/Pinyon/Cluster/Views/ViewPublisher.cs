@@ -89,8 +89,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         ReadLeases = new ReadLeaseGrantor(node.Clock, node.Time);
         Pauses = new PauseDetector(node.Time, isSystemClock: node.TimeProvider == TimeProvider.System)
         {
-            // The others' timeout keeps running in the moment that this node needs to return.
-            LongPause = options.UpdateFailoverTimeout - TimeSpan.FromSeconds(1),
+            UpdateFailoverTimeout = options.UpdateFailoverTimeout,
         };
         Clients = new ClientNodeRegistry(this, node);
         MembershipSnapshot snapshot = _membership.Current ?? throw new ArgumentException(
