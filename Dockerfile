@@ -2,14 +2,12 @@
 # Build it from the repository root. The image has the CPU architecture of the SDK image (x86-64 or arm64).
 # See docs/operate/deploy.md.
 
-# The build image: either Ubuntu, whose packages include .NET, or a Debian image that already has the .NET 10 SDK,
-# a C compiler and the zlib headers.
-ARG SDK_IMAGE=ubuntu:24.04
+# The build image: Ubuntu or Debian with the .NET 11 SDK.
+ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:11.0
 
 FROM ${SDK_IMAGE} AS build
 ARG DEBIAN_FRONTEND=noninteractive
-RUN command -v dotnet || { apt-get update && apt-get install --yes --no-install-recommends \
-    dotnet-sdk-10.0 dotnet-sdk-aot-10.0 ca-certificates gcc libc6-dev libbrotli-dev libssl-dev zlib1g-dev; }
+RUN command -v gcc || { apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev zlib1g-dev; }
 # Set to false to build without the SQL drivers.
 ARG PINYON_SQL=true
 RUN [ "${PINYON_SQL}" = false ] || dpkg-query --status libsqlite3-0 >/dev/null 2>&1 \

@@ -5,7 +5,7 @@ root=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 export PINYON_NODE=${PINYON_NODE:-127.0.0.1:9527} # the first node of ./run.sh
-readonly output=$root/src/Pinyon.Cli/bin/Release/net10.0
+readonly output=$root/src/Pinyon.Cli/bin/Release/net11.0
 readonly stamp=$output/.built
 
 has_changed() {
@@ -14,7 +14,7 @@ has_changed() {
 }
 
 if ! command -v dotnet >/dev/null; then
-    echo "pinyon.sh: the .NET 10 SDK is missing: see https://dotnet.microsoft.com/download/dotnet/10.0" >&2
+    echo "pinyon.sh: the .NET 11 SDK is missing: see https://dotnet.microsoft.com/download/dotnet/11.0" >&2
     exit 6
 fi
 if [[ ! -e $stamp ]] || has_changed; then

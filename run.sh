@@ -43,7 +43,7 @@ case $1 in
 esac
 [[ $1 != -- ]] || shift
 command -v dotnet >/dev/null ||
-    fail "the .NET 10 SDK is missing: see https://dotnet.microsoft.com/download/dotnet/10.0"
+    fail "the .NET 11 SDK is missing: see https://dotnet.microsoft.com/download/dotnet/11.0"
 
 # Most of the build time is spent JIT-compiling the build tools, so one MSBuild process and one private compiler server
 # build all projects, without JIT profiling. They run in their own process group, so that one signal stops both.
@@ -61,6 +61,6 @@ if [[ -z $SKIP_BUILD ]]; then
     stop_build
 fi
 
-program=$project/bin/Release/net10.0/$program.dll
+program=$project/bin/Release/net11.0/$program.dll
 [[ -e $program ]] || fail "nothing is built yet: run it once without SKIP_BUILD"
 exec dotnet "$program" "${arguments[@]}" "$@"

@@ -71,7 +71,7 @@ run_tests() {
 
     # Write protection of generated code makes every JIT compilation remap memory, and tests are mostly cold code.
     # Without -preEnumerateTheories, xUnit would ignore the traits of a theory's rows.
-    DOTNET_EnableWriteXorExecute=0 $priority dotnet "tests/$project/bin/Release/net10.0/$project.dll" \
+    DOTNET_EnableWriteXorExecute=0 $priority dotnet "tests/$project/bin/Release/net11.0/$project.dll" \
         -reporter suites -noColor -noAutoReporters -preEnumerateTheories -result-trx "$results/$1.trx" \
         "${arguments[@]}" "${options[@]}" </dev/null 2>&1 |
         tee -a "$log" | { grep --line-buffered -vE "$hidden_lines" || true; } || code=$?

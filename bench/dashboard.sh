@@ -6,6 +6,6 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 export PINYON_PICTURE=$PWD/artifacts/dashboard.png
-dotnet tests/Pinyon.Cluster.Tests/bin/Release/net10.0/Pinyon.Cluster.Tests.dll -noLogo -showLiveOutput \
+dotnet tests/Pinyon.Cluster.Tests/bin/Release/net11.0/Pinyon.Cluster.Tests.dll -noLogo -showLiveOutput \
     -method '*DemoTests.The_shop_has_no_findings*' -method '*DashboardTests.The_dashboard_shows_injected_HTML*'
 pngquant --force --strip --nofs --output docs/operate/dashboard.png "$PINYON_PICTURE"

@@ -28,7 +28,7 @@ for library in "${loaded[@]}" $(libraries_of "$program" "$lua" "${loaded[@]}"); 
     install -D "$library" "$system$library"
     case $library in
         */libz.so*) packages+=(zlib1g) ;;
-        */libbrotli*) packages+=(libbrotli1) ;;
+        */libzstd*) packages+=(libzstd1) ;;
     esac
 done
 install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$system/etc/ssl/certs/ca-certificates.crt"

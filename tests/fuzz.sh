@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
-readonly bin=tests/Pinyon.Fuzz/bin/Release/net10.0
+readonly bin=tests/Pinyon.Fuzz/bin/Release/net11.0
 
 usage() {
     cat <<'TEXT'

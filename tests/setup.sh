@@ -11,8 +11,9 @@ Usage: tests/setup.sh [integration | all | release | fuzz]
 
   integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, SQLite and clients
                (the default); PostgreSQL 18 needs micromamba
-  all          these, and Chromium, a C compiler, promtool, grpcurl, the test
-               suite of Redis and frameworks that use Redis; needs micromamba
+  all          these, and Chromium, a C compiler, promtool, grpcurl, the Aspire
+               CLI, the test suite of Redis and frameworks that use Redis; needs
+               micromamba
   release      those of "integration", and Chromium, a C compiler, Podman, Docker,
                Helm, Compose, the Kubernetes API server, Wine and QEMU; needs
                micromamba
@@ -133,8 +134,8 @@ install_deployment_tools() {
 # package list, and is updated when the list changes.
 install_redis_clients() {
     local prefix=$tools/redis-clients action=install
-    local conda=(python=3.13 redis-py=7.4.0 django=6.0.3 django-redis=6.0.0 nodejs=22)
-    local npm=(ioredis@6.2.0 redis@6.4.0 redlock@4.2.0 rate-limiter-flexible@11.7.1 connect-redis@11.0.0
+    local conda=(python=3.13 redis-py=7.4.0 django=6.0.3 django-redis=6.0.0 nodejs=26.10.0)
+    local npm=(ioredis@6.2.0 redis@6.4.0 redlock@4.2.0 rate-limiter-flexible@11.10.0 connect-redis@11.0.0
         express-session@1.19.0)
     local record=$prefix/installed-packages wanted="${conda[*]} ${npm[*]}"
     [[ ! -f $record || $(<"$record") != "$wanted" ]] || return 0
@@ -182,6 +183,7 @@ case ${1-integration} in
         unpack_redis_suite
         install_from_conda grpcurl grpcurl=1.9.3
         install_redis_clients
+        [[ -x $tools/bin/aspire ]] || dotnet tool install Aspire.Cli --version 17.0.0 --tool-path "$tools/bin"
         ;;
     release)
         install_packages "${packages[@]}" "${slow_packages[@]}" podman runc netavark aardvark-dns systemd

@@ -12,7 +12,7 @@ from rounds import progress
 
 ROOT = Path(__file__).resolve().parents[2]
 ARTIFACTS = ROOT / "artifacts" / "bench"
-RELEASE = "bin/Release/net10.0"
+RELEASE = "bin/Release/net11.0"
 COMMAND = ROOT / "artifacts" / "native" / "pinyon"
 GROUPCACHE = ARTIFACTS / "groupcache"
 HIT_RATES = ROOT / "bench/Pinyon.HitRates" / RELEASE / "Pinyon.HitRates.dll"

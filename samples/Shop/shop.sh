@@ -40,7 +40,7 @@ status() {
 start_instance() {
     local port=$1 setting settings=() deadline=$((SECONDS + 120))
     while IFS= read -r setting; do settings+=("$setting"); done <"$data/settings"
-    dotnet "${SHOP_PROGRAM:-$sample/bin/Release/net10.0/Shop.dll}" --urls "http://127.0.0.1:$port" \
+    dotnet "${SHOP_PROGRAM:-$sample/bin/Release/net11.0/Shop.dll}" --urls "http://127.0.0.1:$port" \
         --environment Development --contentRoot "$sample" --ConnectionStrings:Sqlite "Data Source=$data/shop.db" \
         "${settings[@]}" </dev/null >"$data/$port.log" 2>&1 &
     until get "$port/healthz/ready" >/dev/null; do

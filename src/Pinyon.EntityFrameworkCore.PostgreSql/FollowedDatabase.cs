@@ -53,7 +53,6 @@ internal sealed class FollowedDatabase
             ApplicationName = "pinyon",
             Pooling = true,
             MinPoolSize = 0,
-            Multiplexing = false,
             NoResetOnClose = true,
         };
         settings.Options = $"{settings.Options} {SessionSettings}";

@@ -172,6 +172,21 @@ internal sealed class PeerIdentity : IDisposable
         };
     }
 
+    /// <summary>Throws the refusal of a certificate that has ended a TLS handshake, if there was one.</summary>
+    /// <remarks>
+    /// <see cref="SslStream"/> wraps the exception of this node's validation. That of the other member's validation
+    /// arrives as an alert, possibly before that member has presented its own certificate.
+    /// </remarks>
+    internal void ThrowIfRefused(Exception failure)
+    {
+        if (failure.InnerException is PeerCertificateException refusal) throw refusal;
+        if (!failure.GetBaseException().Message.Contains("alert internal error", StringComparison.Ordinal)) return;
+        throw new PeerCertificateException("it refused this node's certificate")
+        {
+            IsRoutine = _credentials.Current is FingerprintCredentials,
+        };
+    }
+
     /// <summary>Validates the negotiated cipher suite before any data is sent. Returns true or throws.</summary>
     private static bool ValidateCipher(SslStream stream)
     {

@@ -40,10 +40,11 @@ internal static class PeerSocket
                 identity.CreateClientOptions(socket, name, tunnel: null), cancellationToken);
             return encrypted;
         }
-        catch
+        catch (Exception failure)
         {
             encrypted?.Dispose();
             socket.Dispose();
+            identity?.ThrowIfRefused(failure);
             throw;
         }
     }

@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using System.Text.Json.Nodes;
 using Pinyon.Cluster.Tests.RedisFuzzer;
 using Pinyon.Resp.Tests.Harness;

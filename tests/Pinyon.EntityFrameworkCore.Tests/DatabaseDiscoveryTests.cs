@@ -50,7 +50,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MariaDbServe
 
         await using (NoteContext db = Get<IDbContextFactory<NoteContext>>(hosts[0]).CreateDbContext())
         {
-            db.Add(new Note());
+            db.Add(new Note { Id = 1 });
             await db.SaveChangesAsync();
         }
 

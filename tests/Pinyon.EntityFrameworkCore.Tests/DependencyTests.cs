@@ -336,9 +336,7 @@ public sealed class DependencyTests(Databases databases) : IClassFixture<Databas
 
     private async Task<Shop> StartWarmAsync(DatabaseKind kind = DatabaseKind.Sqlite)
     {
-        // MySqlConnector refuses commands in a transaction that they do not name, unless it has this setting.
-        string settings = kind is DatabaseKind.MariaDb ? "IgnoreCommandTransaction=true" : "";
-        Shop shop = await Shop.StartAsync(await databases.NewAsync(kind, settings));
+        Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         await shop.ReadPriceAsync(1);
         await shop.ReadPriceAsync(2);
         return shop;

@@ -7,8 +7,6 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// <summary>A MariaDB server that all test classes share, and that starts when the first test needs it.</summary>
 public sealed class MariaDbServer : IAsyncDisposable
 {
-    private static readonly MariaDbServerVersion Version = new(new Version(10, 11));
-
     private readonly TestDatabase _server = new("mariadb");
     private readonly Lazy<Task> _start;
 
@@ -17,7 +15,7 @@ public sealed class MariaDbServer : IAsyncDisposable
     /// <summary>Returns whether a connection string comes from <see cref="NewDatabaseAsync"/>.</summary>
     public static bool Owns(string connection) => connection.Contains("Database=maria", StringComparison.Ordinal);
 
-    public static void Use(DbContextOptionsBuilder options, string connection) => options.UseMySql(connection, Version);
+    public static void Use(DbContextOptionsBuilder options, string connection) => options.UseMySQL(connection);
 
     /// <summary>Returns the connection string of a database that does not exist yet.</summary>
     /// <param name="settings">Further settings of the connection string.</param>

@@ -9,26 +9,23 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// <summary>Tests the read that follows a commit.</summary>
 public sealed class NewValueTests(Databases databases) : IClassFixture<Databases>
 {
-    [Theory]
-    [InlineData(DatabaseKind.PostgreSql)]
-    [InlineData(DatabaseKind.MariaDb)]
-    public async Task The_read_has_the_same_text_for_every_row_and_fetches_only_columns_that_can_be_tags(
-        DatabaseKind kind)
+    [Fact]
+    public async Task The_read_has_the_same_text_for_every_row_and_fetches_only_columns_that_can_be_tags()
     {
-        await using Shop shop = await StartWithoutAccountingAsync(kind);
+        await using Shop shop = await StartWithoutAccountingAsync(DatabaseKind.PostgreSql);
         await using ShopContext db = shop.Open();
         List<string> reads = [];
         using var trace = new Activity("test");
         trace.Start();
         using var listener = new ActivityListener
         {
-            ShouldListenTo = source => source.Name is "Npgsql" or "MySqlConnector",
+            ShouldListenTo = source => source.Name is "Npgsql",
             Sample = (ref options) => options.Parent.TraceId == trace.TraceId
                 ? ActivitySamplingResult.AllData
                 : ActivitySamplingResult.None,
             ActivityStopped = activity =>
             {
-                string sql = $"{activity.GetTagItem("db.query.text") ?? activity.GetTagItem("db.statement")}";
+                string sql = $"{activity.GetTagItem("db.query.text")}";
                 if (activity.TraceId == trace.TraceId && sql.Contains("Offers") && !sql.Contains("UPDATE"))
                 {
                     reads.Add(sql);

@@ -108,7 +108,8 @@ internal sealed class Shop : IAsyncDisposable
         else if (MariaDbServer.Owns(_connection)) MariaDbServer.Use(options, _connection);
         else options.UseNpgsql(_connection);
         options.AllowManyConfigurations();
-        options.ConfigureWarnings(warnings => warnings.Ignore(RelationalEventId.AmbientTransactionWarning));
+        options.ConfigureWarnings(warnings =>
+            warnings.Ignore(RelationalEventId.AmbientTransactionWarning, RelationalEventId.MigrationsNotFound));
     }
 
     public IHost Build(Member self, Member[] members, Action<PinyonBuilder>? configure)

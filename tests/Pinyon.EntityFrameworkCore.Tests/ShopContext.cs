@@ -77,7 +77,8 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
     protected override void OnModelCreating(ModelBuilder modelBuilder)
     {
         modelBuilder.Entity<Product>().OwnsOne(product => product.Size);
-        modelBuilder.Entity<Product>().OwnsOne(product => product.Box).ToJson();
+        var box = modelBuilder.Entity<Product>().OwnsOne(product => product.Box);
+        if (!Database.IsMySql()) box.ToJson(); // That provider has no JSON columns.
         modelBuilder.Entity<Product>().OwnsMany(product => product.Photos).HasKey(photo => photo.Id);
         modelBuilder.Entity<Product>().HasMany(product => product.Labels).WithMany();
         modelBuilder.Entity<Book>();

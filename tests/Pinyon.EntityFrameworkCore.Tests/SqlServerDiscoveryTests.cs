@@ -39,10 +39,10 @@ public sealed class SqlServerDiscoveryTests
         await table.DeleteAsync(row, default);
 
         recorder.Statements.Count.ShouldBe(4);
-        recorder.Statements[0].ShouldMatch(@"(?s)^UPDATE .*SET \[p\].\[version\] = @.*\[cache\].\[pinyon_members\]");
+        recorder.Statements[0].ShouldMatch(@"(?sm)^UPDATE .*SET \[p\].\[version\] = @.*\[cache\].\[pinyon_members\]");
         recorder.Statements[1].ShouldContain("INSERT INTO [cache].[pinyon_members] ([id], [address], [cluster_name]");
         recorder.Statements[2].ShouldMatch(@"(?s)^SELECT TOP\(@.*ORDER BY CASE");
-        recorder.Statements[3].ShouldMatch(@"(?s)^DELETE .*\[p\].\[version\] <= @");
+        recorder.Statements[3].ShouldMatch(@"(?sm)^DELETE .*\[p\].\[version\] <= @");
 
         await using NoteContext application = services.GetRequiredService<NoteContext>();
         await using var context = new MemberContext(application.GetService<IDbContextOptions>(), Name);

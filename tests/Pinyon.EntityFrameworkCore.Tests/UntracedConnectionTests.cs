@@ -1,13 +1,20 @@
+using System.Data.Common;
 using Dapper;
+using Microsoft.EntityFrameworkCore.Storage;
+using MySqlConnector;
+using Pinyon.EntityFrameworkCore.Drivers;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
-public sealed class UntracedConnectionTests
+/// <summary>Tests Dapper on a context's connection, if its driver is that of SQLite or MySql.Data.</summary>
+public sealed class UntracedConnectionTests(Databases databases) : IClassFixture<Databases>
 {
-    [Fact]
-    public async Task A_save_reaches_what_Dapper_has_read_on_the_SQLite_connection_of_a_context()
+    [Theory]
+    [InlineData(DatabaseKind.Sqlite)]
+    [InlineData(DatabaseKind.MariaDb)]
+    public async Task A_save_reaches_what_Dapper_has_read_on_the_connection_of_a_context(DatabaseKind kind)
     {
-        await using Shop shop = await Shop.StartAsync();
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         (await ReadAsync(), await ReadAsync(), shop.Loads).ShouldBe((0, 0, 1));
         await using ShopContext db = shop.Open();
 
@@ -15,7 +22,42 @@ public sealed class UntracedConnectionTests
 
         (await ReadAsync()).ShouldBe(7);
 
-        Task<int> ReadAsync() => shop.ReadAsync(
-            "cents", own => own.Database.GetDbConnection().ExecuteScalar<int>("SELECT max(Cents) FROM Products"));
+        Task<int> ReadAsync() => shop.ReadAsync("cents", ReadCents);
     }
+
+    [Theory]
+    [InlineData(DatabaseKind.Sqlite)]
+    [InlineData(DatabaseKind.MariaDb)]
+    public async Task What_Dapper_has_read_in_a_transaction_is_not_cached(DatabaseKind kind)
+    {
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
+        await using ShopContext db = shop.Open();
+        await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();
+        Workload.Changes["update by key"](db, 1, 7);
+
+        (await shop.ReadAsync("cents", _ => ReadCents(db))).ShouldBe(7);
+
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("cents")).Found.ShouldBeFalse();
+    }
+
+    [Fact]
+    public async Task The_transactions_of_both_drivers_for_MySQL_are_detected()
+    {
+        string? database = await databases.NewAsync(DatabaseKind.MariaDb);
+        await using Shop shop = await Shop.StartAsync(database);
+        await using ShopContext db = shop.OpenUnobserved();
+        await using var traced = new MySqlConnection(database);
+        foreach (DbConnection connection in new[] { db.Database.GetDbConnection(), traced })
+        {
+            await connection.OpenAsync();
+            ConnectionInspector.HasTransaction(connection).ShouldBeFalse();
+            await using DbTransaction transaction = await connection.BeginTransactionAsync();
+            ConnectionInspector.HasTransaction(connection).ShouldBeTrue();
+            await transaction.CommitAsync();
+            ConnectionInspector.HasTransaction(connection).ShouldBeFalse();
+        }
+    }
+
+    private static int ReadCents(ShopContext db) =>
+        db.Database.GetDbConnection().ExecuteScalar<int>("SELECT max(Cents) FROM Products");
 }

@@ -117,6 +117,7 @@ internal sealed class TypeShape
                 .. derivedTypes
                     .OrderBy(each => $"{each.TypeDiscriminator} {each.DerivedType.Name}", StringComparer.Ordinal)
                     .Select(each => $"{each.TypeDiscriminator}<{Refer(each.DerivedType, usesJson: true)}"),
+                .. contract.UnionCases.Select(each => $"|{Refer(each.CaseType, usesJson: true)}"),
             ];
 
             // An object without members needs a shape too, because the next release can add one.

@@ -131,9 +131,9 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
         {
             // Only a converter can write invalid JSON, and its output is read back before it is stored.
             using var writer = new Utf8JsonWriter(target, new JsonWriterOptions { SkipValidation = true });
-            JsonSerializer.Serialize(writer, value, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)));
+            JsonSerializer.Serialize(writer, value, options.GetTypeInfo<T>());
         },
-        bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!)
+        bytes => JsonSerializer.Deserialize(bytes.Span, options.GetTypeInfo<T>())!)
     {
         ComparesCopies = true,
         JsonOptions = options,

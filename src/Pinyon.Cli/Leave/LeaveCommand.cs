@@ -35,7 +35,7 @@ internal sealed class LeaveCommand : CliCommand
 
         LeaveResult result = await LeaveAsync(context, node, cancellationToken);
         if (context.IsJson) context.Terminal.WriteJson(result, ClusterJsonContext.Default.LeaveResult);
-        else await context.Terminal.Out.WriteLineAsync(SafeText.Escape(Describe(result)));
+        else await context.Terminal.Out.WriteLineAsync(SafeText.Escape(Describe(result)), CancellationToken.None);
         WarnAboutLosses(context.Terminal, result);
         bool hasLosses = result is { Completed: false } or { EvictedEntries: > 0 } or { RefusingMembers.Count: > 0 };
         return hasLosses ? ExitCode.ProblemsFound : ExitCode.Success;

@@ -23,7 +23,7 @@ internal sealed class TopScreen(CommandContext context, TopPoller poller)
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var polling = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await _output.WriteAsync(Open);
+        await _output.WriteAsync(Open, CancellationToken.None);
         try
         {
             (int, int) drawnSize = Draw();
@@ -42,7 +42,7 @@ internal sealed class TopScreen(CommandContext context, TopPoller poller)
         finally
         {
             await polling.CancelAsync();
-            await _output.WriteAsync(Close);
+            await _output.WriteAsync(Close, CancellationToken.None);
         }
     }
 

@@ -23,7 +23,7 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
     /// <summary>The first version of PostgreSQL in which a session can publish its counters at once.</summary>
     public const int MinVersion = 15;
 
-    private const string Settings = "Pooling=false;Multiplexing=false;Enlist=false;Max Auto Prepare=0;Timeout=5;"
+    private const string Settings = "Pooling=false;Enlist=false;Max Auto Prepare=0;Timeout=5;"
         + "Command Timeout=5;Application Name=pinyon-counters";
 
     // The objects of users have IDs from 16384.

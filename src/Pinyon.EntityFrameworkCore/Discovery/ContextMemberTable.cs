@@ -29,7 +29,6 @@ internal sealed partial class ContextMemberTable(IServiceProvider services, Type
     // disposed. It opens its connection only for each command.
     private AsyncServiceScope? _scope;
     private MemberContext? _context;
-    private bool _isResolving;
 
     public string Name => table.Schema is null ? table.Name : $"{table.Schema}.{table.Name}";
 
@@ -152,9 +151,6 @@ internal sealed partial class ContextMemberTable(IServiceProvider services, Type
     // Returns false if the application's context is not relational.
     private bool TryCreateContext()
     {
-        // The creation of the cache has called this method again.
-        if (_isResolving) throw Refuse("or one of its interceptors depends on the cache, which needs its connection");
-
         Dispose();
         _scope = services.CreateAsyncScope();
         IDbContextOptions options = ResolveOptions(_scope);
@@ -175,18 +171,18 @@ internal sealed partial class ContextMemberTable(IServiceProvider services, Type
 
     private IDbContextOptions ResolveOptions(IServiceScope scope)
     {
-        _isResolving = true;
         try
         {
             return ((DbContext)scope.ServiceProvider.GetRequiredService(contextType)).GetService<IDbContextOptions>();
         }
+        catch (InvalidOperationException cycle) when (cycle.Message.Contains(nameof(NodeSetup)))
+        {
+            // The container has found a circular dependency on the service that is calling this method.
+            throw Refuse("or one of its interceptors depends on the cache, which needs its connection", cycle);
+        }
         catch (Exception exception) when (exception is not StartupException)
         {
             throw Refuse($"cannot be created outside a request ({GetFirstLine(exception)})", exception);
-        }
-        finally
-        {
-            _isResolving = false;
         }
     }
 

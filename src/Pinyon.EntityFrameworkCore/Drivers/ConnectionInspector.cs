@@ -7,9 +7,9 @@ namespace Pinyon.EntityFrameworkCore.Drivers;
 
 /// <summary>Reads the state of a connection that ADO.NET has no API for, without a round trip.</summary>
 /// <remarks>
-/// Knows only the connections of Npgsql, MySqlConnector and SQLite, and only if they are not wrapped. If a version of
-/// the first two lacks the members that this class reads, every open connection counts as having a transaction, so that
-/// its results are not cached, and PostgreSQL itself is asked whether it has aborted a transaction.
+/// Knows only the connections of Npgsql, MySqlConnector, MySql.Data and SQLite, and only if they are not wrapped. If a
+/// version of the first three lacks the members that this class reads, every open connection counts as having a
+/// transaction, so that its results are not cached, and PostgreSQL itself is asked whether it has aborted one.
 /// </remarks>
 internal static class ConnectionInspector
 {
@@ -38,6 +38,16 @@ internal static class ConnectionInspector
     private static readonly PropertyInfo? MySqlThread =
         Type.GetType("MySqlConnector.MySqlConnection, MySqlConnector")?.GetProperty("ServerThread");
 
+    private static readonly FieldInfo? MySqlDataDriver =
+        Type.GetType("MySql.Data.MySqlClient.MySqlConnection, MySql.Data")?.GetField("driver", Internal);
+
+    private static readonly MethodInfo? MySqlDataHasStatus =
+        Type.GetType("MySql.Data.MySqlClient.Driver, MySql.Data")?.GetMethod("HasStatus");
+
+    private static readonly object? MySqlDataInTransaction =
+        MySqlDataHasStatus?.GetParameters() is [{ ParameterType: { IsEnum: true } flags }]
+        && Enum.TryParse(flags, "InTransaction", out object? flag) ? flag : null;
+
     private static readonly FieldInfo? SqliteCommands =
         Type.GetType("Microsoft.Data.Sqlite.SqliteConnection, Microsoft.Data.Sqlite")?.GetField("_commands", Internal);
 
@@ -53,6 +63,7 @@ internal static class ConnectionInspector
     {
         if (connection.State is ConnectionState.Closed) return false;
         if (IsNpgsql(connection) || IsMySql(connection)) return FindTransactionProcess(connection) is not null;
+        if (IsMySqlData(connection)) return HasMySqlDataTransaction(connection);
 
         // SQLite assigns the transaction to each new command.
         using DbCommand command = connection.CreateCommand();
@@ -113,6 +124,16 @@ internal static class ConnectionInspector
 
         return false;
     }
+
+    /// <summary>Returns whether a connection is one of MySql.Data, the driver of Oracle's provider.</summary>
+    public static bool IsMySqlData(DbConnection connection) =>
+        connection.GetType().FullName is "MySql.Data.MySqlClient.MySqlConnection";
+
+    // The server sends its status with every reply.
+    private static bool HasMySqlDataTransaction(DbConnection connection) =>
+        MySqlDataInTransaction is null
+        || MySqlDataDriver?.GetValue(connection) is not { } driver
+        || MySqlDataHasStatus!.Invoke(driver, [MySqlDataInTransaction]) is true;
 
     private static bool RefusesQueries(DbConnection connection)
     {

@@ -61,9 +61,11 @@ internal static class ForeignCommandDetector
     public static void Start() => _ = Listener.Value;
 
     /// <summary>Records that the running factory can send commands to a database without a trace.</summary>
-    public static void AddUnseenCommands(string database)
+    public static void AddUnseenCommands(string database, bool isInTransaction)
     {
-        if (Factory is { } factory) factory.Add(Describe(factory, database, sql: "", hasTimeParameter: false));
+        if (Factory is not { } factory) return;
+
+        factory.Add(isInTransaction ? InTransaction : Describe(factory, database, sql: "", hasTimeParameter: false));
     }
 
     /// <summary>Ignores the commands of the calling method until the result is disposed.</summary>

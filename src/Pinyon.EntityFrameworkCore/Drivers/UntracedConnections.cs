@@ -5,8 +5,8 @@ using Microsoft.EntityFrameworkCore.Storage;
 namespace Pinyon.EntityFrameworkCore.Drivers;
 
 /// <summary>
-/// Makes a factory depend on every table as soon as it takes a context's connection to SQLite, because that driver does
-/// not report the commands that Dapper or ADO.NET then send.
+/// Makes a factory depend on every table as soon as it takes a context's connection of SQLite's driver or of
+/// MySql.Data, because Pinyon does not see the commands that Dapper or ADO.NET then send.
 /// </summary>
 internal static class UntracedConnections
 {
@@ -31,8 +31,13 @@ internal static class UntracedConnections
     public static void OnAccess(IRelationalConnection connection)
     {
         if (_isOwnAccess || !ForeignCommandDetector.IsWatching) return;
-        if (connection.Context.Database.ProviderName is not ProviderNames.Sqlite) return;
+        DbContext context = connection.Context;
+        DbConnection untraced = connection.DbConnection;
+        if (ProviderNames.Of(context) is not ProviderNames.Sqlite && !ConnectionInspector.IsMySqlData(untraced)) return;
 
-        ForeignCommandDetector.AddUnseenCommands(connection.DbConnection.Database);
+        bool isInTransaction = connection.CurrentTransaction is not null
+            || OpenTransactions.FindAmbient(context) is not null
+            || ConnectionInspector.HasTransaction(untraced);
+        ForeignCommandDetector.AddUnseenCommands(untraced.Database, isInTransaction);
     }
 }

@@ -53,10 +53,12 @@ internal static class TransactionProof
         }
         catch (Exception exception)
         {
-            if (!await TryPreventCommitAsync(context, isAsync))
+            // Npgsql drops the cursor if a connection is closed before its TransactionScope commits.
+            bool isPrevented = await TryPreventCommitAsync(context, isAsync);
+            if (!isPrevented || context.Database.CurrentTransaction is null) abort(exception);
+            if (!isPrevented)
             {
                 // Closing is the only other way to make a commit through ADO.NET throw.
-                abort(exception);
                 if (isAsync) await context.GetOwnConnection().CloseAsync();
                 else context.GetOwnConnection().Close();
             }

@@ -170,9 +170,10 @@ internal sealed class PendingConnection : IDisposable
             await stream.AuthenticateAsServerAsync(identity.CreateServerOptions(Socket, _tunnel));
             return stream;
         }
-        catch
+        catch (Exception failure)
         {
             await stream.DisposeAsync();
+            identity.ThrowIfRefused(failure);
             throw;
         }
     }

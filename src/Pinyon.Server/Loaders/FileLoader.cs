@@ -25,6 +25,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     private const int AgePerLifetime = 10;
     private const int MaxReads = 3;
     private const int ReadChunkSize = 1 << 20;
+    private const string BeingWritten = "The file is being written. Write a temporary file instead, and rename it.";
 
     /// <summary>
     /// The age below which a file is not cached. It exceeds the coarsest resolution of file times, two seconds, so any
@@ -50,12 +51,15 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
             // If the file is missing, resolve the key again. Kubernetes updates a ConfigMap by redirecting a link and
             // deleting its old target, which can happen between the two steps of a load.
             string? missing = null;
+            int reads = 0;
             while (FilePathResolver.Resolve(_directory, key) is { } path && path != missing)
             {
+                // Each read opens the file again, because RandomAccess ignores the offset of a non-blocking handle.
                 cancellationToken.ThrowIfCancellationRequested();
                 using SafeFileHandle? file = TryOpen(path);
-                if (file is not null) return Load(file, validator, cancellationToken);
-                missing = path;
+                if (file is null) missing = path;
+                else if (TryLoad(file, validator, cancellationToken) is { } result) return result;
+                else if (++reads == MaxReads) return LoadResult.Failed(BeingWritten);
             }
 
             return Directory.Exists(_directory)
@@ -68,16 +72,6 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
             // other machines.
             return LoadResult.Failed($"The file cannot be read: {exception.GetType().Name}.");
         }
-    }
-
-    private LoadResult Load(SafeFileHandle file, string? validator, CancellationToken cancellationToken)
-    {
-        for (int read = 0; read < MaxReads; read++)
-        {
-            if (TryLoad(file, validator, cancellationToken) is { } result) return result;
-        }
-
-        return LoadResult.Failed("The file is being written. Write a temporary file instead, and rename it.");
     }
 
     // Returns null if the file was written during the read.

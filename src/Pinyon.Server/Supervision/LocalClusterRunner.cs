@@ -125,7 +125,7 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
 
                   {NodeProcess.FormatCommand(GetArguments(node, seed))}
 
-                """);
+                """, CancellationToken.None);
         }
     }
 

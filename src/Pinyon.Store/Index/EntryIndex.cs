@@ -413,7 +413,7 @@ internal sealed unsafe class EntryIndex
     /// the directory.
     /// </summary>
     private void CreateHalfGroup(
-        ulong half, int depth, int entries, ulong splitBit, Span<uint> references, Span<ulong> hashes)
+        ulong half, int depth, int entries, ulong splitBit, ReadOnlySpan<uint> references, ReadOnlySpan<ulong> hashes)
     {
         int buckets = BucketGroup.GetBucketCount(entries);
         uint group = AllocateGroup(buckets);

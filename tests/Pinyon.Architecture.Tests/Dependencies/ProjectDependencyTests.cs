@@ -8,21 +8,14 @@ public sealed class ProjectDependencyTests
     private static readonly ProjectRule[] Rules =
     [
         new("Pinyon.Store", [], [], []),
-        new("Pinyon", ["Pinyon.Store"], ["Microsoft.Extensions.Logging.Abstractions"], []),
+        new("Pinyon", ["Pinyon.Store"], [], []),
         new("Pinyon.Peering", ["Pinyon", "Pinyon.Store"], [], []),
         new("Pinyon.Etcd", ["Pinyon.AspNetCore"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"], []),
-        new("Pinyon.AspNetCore",
-            ["Pinyon.Peering", "Pinyon", "Pinyon.Store"],
-            ["Microsoft.Extensions.Caching.Abstractions"],
-            ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.AspNetCore", ["Pinyon.Peering", "Pinyon", "Pinyon.Store"], [], ["Microsoft.AspNetCore.App"]),
         new("Pinyon.EntityFrameworkCore", ["Pinyon.AspNetCore"], ["Microsoft.EntityFrameworkCore.Relational"], []),
         new("Pinyon.EntityFrameworkCore.PostgreSql", ["Pinyon.EntityFrameworkCore"], ["Npgsql"], []),
         new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
-        new(
-            "Pinyon.Resp",
-            ["Pinyon"],
-            ["KeraLua", "Microsoft.Extensions.Logging.Abstractions", "System.IO.Hashing"],
-            []),
+        new("Pinyon.Resp", ["Pinyon"], ["KeraLua", "System.IO.Hashing"], []),
         new("Pinyon.Server",
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon.Resp", "Pinyon", "Pinyon.Store"],
             [

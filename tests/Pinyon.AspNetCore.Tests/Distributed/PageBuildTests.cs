@@ -28,8 +28,7 @@ public sealed class PageBuildTests : IAsyncLifetime
             .Select(path => MetadataReference.CreateFromFile(path)),
     ];
 
-    private static readonly string[] Libraries =
-        ["Pinyon", "Pinyon.Store", "Pinyon.Peering", "Pinyon.AspNetCore", "Microsoft.Extensions.Caching.Abstractions"];
+    private static readonly string[] Libraries = ["Pinyon", "Pinyon.Store", "Pinyon.Peering", "Pinyon.AspNetCore"];
 
     private static readonly (string Markup, string Assets)[] Builds =
         [("old", "site.1.css"), ("old", "site.1.css"), ("new", "site.1.css"), ("old", "site.2.css")];

@@ -55,6 +55,9 @@ public sealed partial class EqualCopyTests
         ["extension data"] = Case(new Customer { Rest = new() { ["a"] = 1 } }),
         ["half of a surrogate pair"] = Case(new[] { "\ud800" }),
         ["kind that a converter changes"] = Case(new Stamped(Noon)),
+        ["ignored member in a union"] = Case<Choice[]>([new Ignored<int> { Value = 1 }]),
+        ["default that a type ignores"] = Case(new Sparse { Count = 0 }),
+        ["read-only set with a comparer"] = Case<IReadOnlySet<string>>(new HashSet<string>(IgnoreCase) { "a" }),
     };
 
     private static readonly Dictionary<string, Func<Trio, Task<bool>>> Equal = new()
@@ -83,6 +86,10 @@ public sealed partial class EqualCopyTests
         ["kind that a converter keeps"] = Case(new Stamped(DateTime.SpecifyKind(Noon, DateTimeKind.Utc))),
         ["value of a converter"] = Case(new Host(IPAddress.Parse("127.0.0.2"))),
         ["iterator"] = Case(Count(2)),
+        ["object in a union"] = Case<Choice>(new Ignored<int>()),
+        ["text in a union"] = Case<Choice>("a"),
+        ["list in a union"] = Case<Choice>(new List<int> { 1 }),
+        ["read-only set"] = Case<IReadOnlySet<int>>(new HashSet<int> { 1 }),
     };
 
     public static TheoryData<string> UnequalNames => [.. Unequal.Keys];
@@ -123,6 +130,19 @@ public sealed partial class EqualCopyTests
 
         received.ShouldBeSameAs(loaded);
         foreach (var cache in trio.All) (await cache.TryGetAsync<Customer>(Key)).Value!.CountryCode.ShouldBe("no");
+    });
+
+    [Fact]
+    public void Callers_do_not_share_the_content_of_a_union() => Trio.Run(async trio =>
+    {
+        await trio.A.SetAsync<Choice>(Key, new List<int> { 1 });
+
+        for (int i = 0; i < 3; i++)
+        {
+            var list = (List<int>)(await trio.A.TryGetAsync<Choice>(Key)).Value.Value!;
+            list.ShouldBe([1]);
+            list.Add(2);
+        }
     });
 
     [Fact]
@@ -325,5 +345,13 @@ public sealed partial class EqualCopyTests
             _serializer.WriteObject(stream, value);
             target.Write(stream.ToArray());
         }
+    }
+
+    private union Choice(Ignored<int>, string, List<int>);
+
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    private sealed class Sparse
+    {
+        public int Count { get; set; } = 5;
     }
 }

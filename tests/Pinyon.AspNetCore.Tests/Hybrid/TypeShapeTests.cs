@@ -33,6 +33,13 @@ public sealed partial class TypeShapeTests
         more: pinyon => _ = hasCustomSerializer ? pinyon.AddSerializerFactory(new Serializers()) : pinyon);
 
     [Fact]
+    public void A_loaded_union_is_a_miss_if_one_of_its_cases_has_other_members() => Trio.Run(async trio =>
+    {
+        (await IsHitAsync<Old.Choice, Old.Choice>(trio, new Old.Product(1))).ShouldBeTrue();
+        (await IsHitAsync<Old.Choice, New.Choice>(trio, new Old.Product(1))).ShouldBeFalse();
+    });
+
+    [Fact]
     public void Reflection_and_a_generated_context_agree_on_the_members() => Trio.Run(async trio =>
     {
         VirtualNode added = await trio.Cluster.AddAsync(
@@ -109,6 +116,8 @@ public sealed partial class TypeShapeTests
 
     internal static class Old
     {
+        public union Choice(Product, int);
+
         public enum Size { Small, Large }
 
         public sealed record Product(int Id);
@@ -129,6 +138,8 @@ public sealed partial class TypeShapeTests
 
     internal static class New
     {
+        public union Choice(Product, int);
+
         public enum Size { Small, Medium, Large }
 
         public sealed record Product(int Id, int Stock);

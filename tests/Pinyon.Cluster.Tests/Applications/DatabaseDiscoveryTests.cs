@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Diagnostics;
 using Pinyon.Peering;
@@ -308,7 +307,7 @@ public sealed class DatabaseDiscoveryTests(ITestOutputHelper output) : IAsyncLif
         string sample = Path.Combine(RunScript.Root, "samples", "Shop");
         string[] command =
         [
-            .. host.Prefix, "dotnet", Path.Combine(sample, "bin", SamplesTests.Configuration, "net10.0", "Shop.dll"),
+            .. host.Prefix, "dotnet", Path.Combine(sample, "bin", SamplesTests.Configuration, "net11.0", "Shop.dll"),
             $"--urls=http://127.0.0.1:{port}", $"--contentRoot={sample}", setting ?? "",
             connection is null ? "" : $"--ConnectionStrings:PostgreSql={_database.Connection};{connection}",
         ];

@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using System.Security.Cryptography;
 using Pinyon.TestKit.Hosts;
 
@@ -114,7 +113,7 @@ public sealed class OutboundClientTests : IDisposable
 
     private async Task<RunningProcess> StartClientAsync(Host host, string url, ServerNode server)
     {
-        string folder = Path.Combine(RunScript.Root, "samples", "Prices", "bin", SamplesTests.Configuration, "net10.0");
+        string folder = Path.Combine(RunScript.Root, "samples", "Prices", "bin", SamplesTests.Configuration, "net11.0");
         var client = RunningProcess.Start(host.Prefix[0], [
             .. host.Prefix.Skip(1), "dotnet", Path.Combine(folder, "Prices.dll"), $"Urls={url}", $"Data={_folder}",
             $"Pinyon:Servers={server.Peer}", $"Pinyon:PeerSecretFile={SecretFile}",

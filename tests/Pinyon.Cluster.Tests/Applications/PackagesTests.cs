@@ -134,8 +134,8 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
 
         package.GetEntry(manifest["readme"].Single().Value).ShouldNotBeNull();
         package.GetEntry(manifest["icon"].Single().Value).ShouldNotBeNull();
-        package.GetEntry($"lib/net10.0/{library}.xml").ShouldNotBeNull();
-        symbols.GetEntry($"lib/net10.0/{library}.pdb").ShouldNotBeNull();
+        package.GetEntry($"lib/net11.0/{library}.xml").ShouldNotBeNull();
+        symbols.GetEntry($"lib/net11.0/{library}.pdb").ShouldNotBeNull();
         manifest["description"].Single().Value.ShouldNotBe("Package Description");
         foreach (XElement dependency in manifest["dependency"])
         {

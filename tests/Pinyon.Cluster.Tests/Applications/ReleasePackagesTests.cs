@@ -58,7 +58,7 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
 
         foreach (string platform in (string[])["linux-x64", "linux-arm64", "win-x64"])
         {
-            string path = $"runtimes/{platform}/lib/net10.0/{name}.dll";
+            string path = $"runtimes/{platform}/lib/net11.0/{name}.dll";
             using Stream file = package.GetEntry(path).ShouldNotBeNull(path).Open();
             var content = new MemoryStream();
             file.CopyTo(content);

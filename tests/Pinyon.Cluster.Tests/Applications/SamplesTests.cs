@@ -1,6 +1,6 @@
-using System.Net.Http.Json;
 using System.Net.WebSockets;
 using Pinyon.Cluster.Tests.Monitoring;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.Applications;
 
@@ -77,6 +77,12 @@ public sealed class SamplesTests : IDisposable
     [Fact]
     public async Task The_Aspire_sample_runs_clustered_replicas_and_a_client_of_servers()
     {
+        Tier.RequireProgram("aspire");
+        await using var build = RunningProcess.Start(
+            "dotnet", "build", Path.Combine(RunScript.Root, "samples", "AppHost"), "-c", Configuration,
+            "-p:RunAnalyzers=true", "--disable-build-servers");
+        build.WaitTimeout = TimeSpan.FromMinutes(10);
+        (await build.ExitAsync(Token)).ShouldBe(0, build.Output);
         (Uri shop, Uri api, Uri cache) = (new(NewUrl()), new(NewUrl()), new(NewUrl()));
         var grpc = new Uri(NewUrl());
         await using RunningProcess host = Start(
@@ -134,7 +140,7 @@ public sealed class SamplesTests : IDisposable
     private RunningProcess Start(string sample, params string[] variables) => RunningProcess.Start("env", [
         "--chdir", _folder.FullName, $"XDG_DATA_HOME={_folder}",
         $"ConnectionStrings__Sqlite=Data Source={_folder}/shop.db", .. variables,
-        "dotnet", Path.Combine(RunScript.Root, "samples", sample, "bin", Configuration, "net10.0", $"{sample}.dll"),
+        "dotnet", Path.Combine(RunScript.Root, "samples", sample, "bin", Configuration, "net11.0", $"{sample}.dll"),
     ]);
 
     private async Task<RunningProcess> StartWebAsync(string url, string sample)

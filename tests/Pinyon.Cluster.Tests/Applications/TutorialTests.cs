@@ -12,7 +12,7 @@ public sealed class TutorialTests
         {
             Preparation = $"""
                 ln -s '{RunScript.Root}/samples' samples
-                export XDG_DATA_HOME=$PWD SHOP_PROGRAM=samples/Shop/bin/{SamplesTests.Configuration}/net10.0/Shop.dll
+                export XDG_DATA_HOME=$PWD SHOP_PROGRAM=samples/Shop/bin/{SamplesTests.Configuration}/net11.0/Shop.dll
                 trap 'samples/Shop/shop.sh stop' EXIT
                 """,
         };

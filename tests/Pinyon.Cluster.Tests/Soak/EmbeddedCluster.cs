@@ -18,7 +18,7 @@ internal sealed class EmbeddedCluster(SoakReport report, SoakLog log, int seed) 
     private static readonly PlannedCluster Plan = new("embedded", "application");
 
     private static readonly string Program = Path.Combine(
-        RunScript.Root, "tests", "Pinyon.SoakApp", "bin", SamplesTests.Configuration, "net10.0", "Pinyon.SoakApp.dll");
+        RunScript.Root, "tests", "Pinyon.SoakApp", "bin", SamplesTests.Configuration, "net11.0", "Pinyon.SoakApp.dll");
 
     private readonly DirectoryInfo _database = Directory.CreateTempSubdirectory("pinyon-soak-");
     private readonly LoadBalancer _balancer = new();

@@ -5,6 +5,8 @@ namespace Pinyon.Cluster.Tests.Upgrades;
 /// <summary>Builds the previous release with tests/previous-release.sh, which names its revision.</summary>
 public sealed class PreviousRelease : IAsyncLifetime
 {
+    private const string Framework = "net10.0";
+
     internal Build Build { get; private set; } = null!;
 
     public async ValueTask InitializeAsync()
@@ -15,8 +17,8 @@ public sealed class PreviousRelease : IAsyncLifetime
         string root = script.Output.Split('\n')[^1];
         Build = new Build(
             "the previous release",
-            ["dotnet", $"{root}/src/Pinyon.Server/bin/Release/net10.0/pinyon-server.dll"],
-            Build.GetApplication(root, "Release"));
+            ["dotnet", $"{root}/src/Pinyon.Server/bin/Release/{Framework}/pinyon-server.dll"],
+            Build.GetApplication(root, $"Release/{Framework}"));
     }
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
@@ -28,9 +30,11 @@ public sealed class PreviousRelease : IAsyncLifetime
 /// <param name="Application">The assembly of tests/Pinyon.UpgradeApp.</param>
 internal sealed record Build(string Name, IReadOnlyList<string> Server, string Application)
 {
-    public static Build WorkingTree { get; } =
-        new("the working tree", ServerNode.Command, GetApplication(RunScript.Root, SamplesTests.Configuration));
+    public static Build WorkingTree { get; } = new(
+        "the working tree",
+        ServerNode.Command,
+        GetApplication(RunScript.Root, $"{SamplesTests.Configuration}/net11.0"));
 
-    public static string GetApplication(string root, string configuration) =>
-        $"{root}/tests/Pinyon.UpgradeApp/bin/{configuration}/net10.0/Pinyon.UpgradeApp.dll";
+    public static string GetApplication(string root, string output) =>
+        $"{root}/tests/Pinyon.UpgradeApp/bin/{output}/Pinyon.UpgradeApp.dll";
 }

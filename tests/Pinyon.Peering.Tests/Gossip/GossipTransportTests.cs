@@ -38,10 +38,12 @@ public sealed class GossipTransportTests
         PeerIdentity identity = MemberFiles.WithSecret("two", MemberFiles.Secret.Replace('0', '9'));
         GossipTransport outsider = ClientWithoutTimeLimit(identity);
 
-        await Should.ThrowAsync<PeerCertificateException>(
+        var refusal = await Should.ThrowAsync<PeerCertificateException>(
             outsider.SendAsync(new GossipPeer(one.Address), Hello(), useNewConnection: false, Token));
 
-        (await one.Log.WaitForAsync(_ => true)).ShouldContain("not created with the cluster's secret");
+        refusal.Message.ShouldContain("not created with the cluster's secret");
+        (await one.Log.WaitForAsync(_ => true))
+            .ShouldMatch("it refused this node's certificate|not created with the cluster's secret");
         one.Membership.Current.Members.Length.ShouldBe(1);
     }
 

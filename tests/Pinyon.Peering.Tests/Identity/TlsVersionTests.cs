@@ -80,6 +80,7 @@ public sealed class TlsVersionTests
         var refusal = await Should.ThrowAsync<AuthenticationException>(HandshakeAsync(client =>
         {
             client.EnabledSslProtocols = SslProtocols.Tls12;
+            client.RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null;
 #pragma warning disable CA1416 // The test is skipped on other systems.
             client.CipherSuitesPolicy = new([TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256]);
 #pragma warning restore CA1416
@@ -105,7 +106,12 @@ public sealed class TlsVersionTests
         Task accepted = server.AuthenticateAsServerAsync(identity.CreateServerOptions(inbound, tunnel: null), Token);
         await client.AuthenticateAsClientAsync(options, Token).WaitAsync(LongTimeout, Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await accepted.WaitAsync(LongTimeout, Token);
+        if (await Record.ExceptionAsync(() => accepted.WaitAsync(LongTimeout, Token)) is { } failure)
+        {
+            identity.ThrowIfRefused(failure);
+            throw failure;
+        }
+
         return server.SslProtocol;
     }
 

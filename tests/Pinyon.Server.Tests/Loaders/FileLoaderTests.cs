@@ -114,7 +114,7 @@ public sealed class FileLoaderTests : IDisposable
 
         LoadResult result = await LoadAsync("sub/a b.txt", time);
 
-        result.Status.ShouldBe(expected is null ? LoadStatus.Failed : LoadStatus.Found);
+        result.Status.ShouldBe(expected is null ? LoadStatus.Failed : LoadStatus.Found, result.Message);
         Encoding.UTF8.GetString(result.Bytes.Span).ShouldBe(expected ?? "");
     }
 

@@ -83,7 +83,16 @@ internal static class BlockingConnector
     {
         var encrypted = new SslStream(socket);
         string? name = member.IsAnonymous ? null : member.Name;
-        encrypted.AuthenticateAsClient(options.Identity!.CreateClientOptions(socket.Socket, name, options.Tunnel));
+        try
+        {
+            encrypted.AuthenticateAsClient(options.Identity!.CreateClientOptions(socket.Socket, name, options.Tunnel));
+        }
+        catch (Exception failure)
+        {
+            options.Identity!.ThrowIfRefused(failure);
+            throw;
+        }
+
         return PeerProtocols.HasSelected(encrypted, options.Tunnel)
             ? Tunnel(options.Tunnel, encrypted, socket)
             : new ConnectionReader(encrypted, socket);

@@ -88,7 +88,7 @@ internal sealed class OperationTransformer : IOpenApiOperationTransformer
     }
 
     /// <summary>Describes a raw value. Some generators need a concrete media type besides the wildcard.</summary>
-    private static Dictionary<string, OpenApiMediaType> CreateRawContent()
+    private static Dictionary<string, IOpenApiMediaType> CreateRawContent()
     {
         var bytes = new OpenApiMediaType
         {
