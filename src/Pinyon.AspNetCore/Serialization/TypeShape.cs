@@ -1,4 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -140,6 +142,7 @@ internal sealed class TypeShape
                 && !contract.Properties.Any(property => field.IsBackingFieldOf(GetMemberName(property))));
 
         // A serializer may identify members by their position or by a number in an attribute, so both count.
+        [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A trimmed case cannot be created.")]
         private IEnumerable<string> DescribeByReflection(Type type)
         {
             if (type.IsFramework() || type.IsArray) return [];
@@ -147,8 +150,14 @@ internal sealed class TypeShape
             IEnumerable<MemberInfo> members = type.GetAllFields()
                 .Concat<MemberInfo>(type.GetAllProperties().Where(each => each.GetMethod is { IsPublic: true }))
                 .Where(member => !member.DeclaringType!.IsFramework());
+
+            // A union stores its value as an object, and has a constructor for each of its cases.
+            IEnumerable<ParameterInfo> cases = type.IsDefined(typeof(UnionAttribute), inherit: false)
+                ? type.GetConstructors().SelectMany(constructor => constructor.GetParameters())
+                : [];
             return members
                 .Select(each => $"{each.Name}={Refer(each.GetValueType(), usesJson: false)}{DescribeAttributes(each)}")
+                .Concat(cases.Select(each => $"|{Refer(each.ParameterType, usesJson: false)}"))
                 .Append(DescribeAttributes(type));
         }
 

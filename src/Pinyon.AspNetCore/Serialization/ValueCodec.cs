@@ -58,6 +58,10 @@ internal sealed class ValueCodec<T>(
     /// <summary>The serialized members of <typeparamref name="T"/>, which a loaded entry records.</summary>
     public TypeShape Shape => field ??= TypeShape.Of(typeof(T), JsonOptions);
 
+    /// <summary>Whether the type is the content of a <c>CacheView</c>, whose copy lacks only a size hint.</summary>
+    public static bool IsBlazorView { get; } =
+        typeof(T).Name is "SerializedRenderFragment" && typeof(T).IsInNamespace("Microsoft.AspNetCore.Components");
+
     /// <summary>Returns true if no part of a value can be changed, so that callers can share the value.</summary>
     public bool IsImmutable(T value) => _isAlwaysImmutable || ImmutabilityChecker.IsImmutable(value);
 

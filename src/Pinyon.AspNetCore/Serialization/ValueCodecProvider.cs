@@ -68,7 +68,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     private ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
         new(serializer.GetType().Name, _author, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)))
         {
-            ComparesCopies = true,
+            ComparesCopies = !ValueCodec<T>.IsBlazorView,
             LazyCopier = new(() => TreeCopier<T>.ForOtherSerializer(_defaultJsonOptions)),
             DataModel = services.GetService<IDataModel>(),
         };

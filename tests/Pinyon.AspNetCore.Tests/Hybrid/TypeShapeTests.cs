@@ -26,18 +26,12 @@ public sealed partial class TypeShapeTests
             (await IsHitAsync<Old.Size, New.Size>(trio, Old.Size.Large)).ShouldBeFalse();
             (await IsHitAsync<Old.Animal, New.Animal>(trio, new Old.Cat())).ShouldBeFalse();
             (await IsHitAsync<Old.User, New.User>(trio, new())).ShouldBeFalse();
+            (await IsHitAsync<Old.Choice, New.Choice>(trio, new Old.Product(1))).ShouldBeFalse();
 
             (await IsHitAsync<Old.Tree, New.Tree>(trio, new(1, new(2, null)))).ShouldBeTrue();
             (await IsHitAsync<List<Old.Product>, IReadOnlyList<Old.Product>>(trio, [new(1)])).ShouldBeTrue();
         },
         more: pinyon => _ = hasCustomSerializer ? pinyon.AddSerializerFactory(new Serializers()) : pinyon);
-
-    [Fact]
-    public void A_loaded_union_is_a_miss_if_one_of_its_cases_has_other_members() => Trio.Run(async trio =>
-    {
-        (await IsHitAsync<Old.Choice, Old.Choice>(trio, new Old.Product(1))).ShouldBeTrue();
-        (await IsHitAsync<Old.Choice, New.Choice>(trio, new Old.Product(1))).ShouldBeFalse();
-    });
 
     [Fact]
     public void Reflection_and_a_generated_context_agree_on_the_members() => Trio.Run(async trio =>

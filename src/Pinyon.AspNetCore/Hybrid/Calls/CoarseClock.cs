@@ -21,7 +21,8 @@ internal sealed class CoarseClock(MonotonicTime preciseClock, TimeProvider timeP
 {
     private const long MarginMilliseconds = 100;
 
-    private readonly bool _usesTickCount = timeProvider == TimeProvider.System;
+    // On Windows, the tick count stops while the machine sleeps.
+    private readonly bool _usesTickCount = timeProvider == TimeProvider.System && !OperatingSystem.IsWindows();
     private long _offset = ComputeOffset(preciseClock);
 
     /// <summary>

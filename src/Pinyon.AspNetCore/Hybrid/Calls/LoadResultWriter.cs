@@ -1,4 +1,5 @@
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.Serialization;
 using Pinyon.Loading;
 using Pinyon.NearCaching;
 using Pinyon.Values;
@@ -118,6 +119,15 @@ internal sealed class LoadResultWriter<T>(
         using FactoryScope? scope = lateReads is null ? null : FactoryScope.Enter(components, [], lateReads);
         SerializedValue<T> serialized = _tiers.Serializer.Serialize(call, value, lifetime, now, isLoaded: true);
         if (serialized.IsConsumed) serialized.ThrowIfFailed();
+        if (ValueCodec<T>.IsBlazorView && dependencies is not null)
+        {
+            dependencies.Add(Dependency.Unshareable(
+                "cache_view",
+                "The content of a CacheView renders outside its factory, so no change could invalidate it. Cache its "
+                + "data with HybridCache, or the whole page with the output cache."));
+            return serialized with { Item = null };
+        }
+
         if (lateReads?.Combine() is null or { Tags: [], IsUnshareable: false }) return serialized;
 
         dependencies!.Add(Dependency.Unshareable(
