@@ -85,7 +85,8 @@ public sealed class JoinTests(ITestOutputHelper output)
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode stays, ServerNode hangs) = (cluster.Nodes[0], cluster.Nodes[1]);
         string[] flags = ["--join", AddressOf(stays), "--memory", "64MB"];
-        await Task.WhenAll(stays.StartAsync(flags), hangs.StartAsync(flags));
+        await stays.StartAsync(flags); // It founds the cluster, so the start migrates nothing to it.
+        await hangs.StartAsync(flags);
         await ShouldSeeAsync(cluster, cluster.Nodes, "after the start");
         Signals.Freeze(hangs.Process.Id);
         await using var next = ServerNode.Run(
