@@ -9,8 +9,8 @@ usage() {
     cat <<'TEXT'
 Usage: tests/setup.sh [integration | all | release | fuzz]
 
-  integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, SQLite and clients
-               (the default); PostgreSQL 18 needs micromamba
+  integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, MySQL, SQLite and
+               clients (the default); PostgreSQL 18 and MySQL need micromamba
   all          these, and Chromium, a C compiler, promtool, grpcurl, the Aspire
                CLI, the test suite of Redis and frameworks that use Redis; needs
                micromamba
@@ -21,7 +21,7 @@ Usage: tests/setup.sh [integration | all | release | fuzz]
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
 programs are unpacked into artifacts/test-tools, where ./test.sh finds them, and
-PostgreSQL 18 into /opt/pinyon-tests.
+PostgreSQL 18 and MySQL into /opt/pinyon-tests.
 TEXT
 }
 
@@ -110,17 +110,22 @@ install_from_conda() {
     micromamba "$action" --yes --quiet --prefix "$tools/deploy" --channel conda-forge "${@:2}" </dev/null
 }
 
-# Tests that run as root start PostgreSQL as another user, who may not be allowed to enter the checkout.
-install_postgresql_18() {
+# Usage: install_database FOLDER PACKAGE
+# Tests that run as root start a database as another user, who may not be allowed to enter the checkout.
+install_database() {
     local folder=/opt/pinyon-tests
-    [[ ! -x $folder/postgresql-18/bin/postgres ]] || return 0
+    [[ ! -d $folder/$1/bin ]] || return 0
     if ! command -v micromamba >/dev/null; then
-        echo "micromamba is missing, so the tests of PostgreSQL 18 cannot run." >&2
+        echo "micromamba is missing, so the tests that need $2 cannot run." >&2
         return 0
     fi
     as_root install -d -m 755 -o "$EUID" "$folder"
-    (umask 022 && micromamba create --yes --quiet --prefix "$folder/postgresql-18" --channel conda-forge \
-        postgresql=18.6 </dev/null)
+    (umask 022 && micromamba create --yes --quiet --prefix "$folder/$1" --channel conda-forge "$2" </dev/null)
+}
+
+install_databases() {
+    install_database postgresql-18 postgresql=18.6
+    install_database mysql-9 mysql-server=9.6.0
 }
 
 # Debian has no Helm and no current Compose.
@@ -172,13 +177,13 @@ slow_packages=(chromium gcc libc6-dev zlib1g-dev iptables)
 case ${1-integration} in
     integration)
         install_packages "${packages[@]}"
-        install_postgresql_18
+        install_databases
         ;;
     all)
         install_packages "${packages[@]}" "${slow_packages[@]}" tcl ruby ruby-activesupport ruby-redis \
             prometheus-redis-exporter php-cli php-redis php-symfony-cache php-illuminate-cache php-illuminate-redis \
             php-illuminate-container
-        install_postgresql_18
+        install_databases
         unpack_promtool
         unpack_redis_suite
         install_from_conda grpcurl grpcurl=1.9.3
@@ -188,7 +193,7 @@ case ${1-integration} in
     release)
         install_packages "${packages[@]}" "${slow_packages[@]}" podman runc netavark aardvark-dns systemd
         command -v dockerd >/dev/null || install_packages docker.io
-        install_postgresql_18
+        install_databases
         install_deployment_tools
         install_emulators
         ;;

@@ -1,2 +1,2 @@
 [assembly: Trait("Tier", "integration")]
-[assembly: AssemblyFixture(typeof(Pinyon.EntityFrameworkCore.Tests.MariaDbServer))]
+[assembly: AssemblyFixture(typeof(Pinyon.EntityFrameworkCore.Tests.MySqlServer))]

@@ -21,7 +21,7 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
     [InlineData(DatabaseKind.Sqlite, false)]
     [InlineData(DatabaseKind.PostgreSql, false)]
     [InlineData(DatabaseKind.PostgreSql, true)]
-    [InlineData(DatabaseKind.MariaDb, false)]
+    [InlineData(DatabaseKind.MySql, false)]
     public async Task A_result_from_the_connection_of_the_next_request_is_not_shared(DatabaseKind kind, bool isOpen)
     {
         await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
@@ -64,8 +64,8 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
     [Theory]
     [InlineData(DatabaseKind.PostgreSql, false)]
     [InlineData(DatabaseKind.PostgreSql, true)]
-    [InlineData(DatabaseKind.MariaDb, false)]
-    [InlineData(DatabaseKind.MariaDb, true)]
+    [InlineData(DatabaseKind.MySql, false)]
+    [InlineData(DatabaseKind.MySql, true)]
     public async Task A_factory_with_its_own_connection_completes_in_the_background(DatabaseKind kind, bool isObserved)
     {
         await using Shop shop = await StartWithExpiredValueAsync(kind);
@@ -89,9 +89,9 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_deadlock_on_MariaDB_does_not_lose_the_transaction_in_silence(bool hasTimeout)
+    public async Task A_deadlock_on_MySQL_does_not_lose_the_transaction_in_silence(bool hasTimeout)
     {
-        await using Shop shop = await StartWithExpiredValueAsync(DatabaseKind.MariaDb);
+        await using Shop shop = await StartWithExpiredValueAsync(DatabaseKind.MySql);
         await using ShopContext db = shop.Open();
         await using ShopContext rival = shop.OpenUnobserved();
         await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();

@@ -18,7 +18,7 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// Tests what database discovery does to an application and its database. The cluster tests have the network faults.
 /// </summary>
 [Collection(typeof(RunsAlone))]
-public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MariaDbServer mariaDb)
+public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MySqlServer mySql)
     : IClassFixture<PostgresServer>, IAsyncDisposable
 {
     private const string CountRows = "SELECT count(*) FROM pinyon_members";
@@ -38,12 +38,12 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MariaDbServe
     private string CopyFile => Path.Combine(_folder.FullName, "copy.db");
 
     [Fact]
-    public async Task Instances_on_MariaDB_create_the_table_share_a_cache_and_delete_their_rows()
+    public async Task Instances_on_MySQL_create_the_table_share_a_cache_and_delete_their_rows()
     {
-        string database = await mariaDb.NewDatabaseAsync();
-        void UseMariaDb(DbContextOptionsBuilder options) => MariaDbServer.Use(options, database);
-        await CreateAsync(UseMariaDb);
-        IHost[] hosts = [Build(UseMariaDb), Build(UseMariaDb)];
+        string database = await mySql.NewDatabaseAsync();
+        void UseMySql(DbContextOptionsBuilder options) => MySqlServer.Use(options, database);
+        await CreateAsync(UseMySql);
+        IHost[] hosts = [Build(UseMySql), Build(UseMySql)];
         await Task.WhenAll(hosts.Select(host => host.StartAsync()));
         await WaitForClusterAsync(hosts);
         (await CountNotesAsync(hosts[1])).ShouldBe(0);
@@ -56,7 +56,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MariaDbServe
 
         (await CountNotesAsync(hosts[1])).ShouldBe(1);
         await hosts[0].StopAsync();
-        (await ExecuteAsync(UseMariaDb, CountRows)).ShouldBe(1L);
+        (await ExecuteAsync(UseMySql, CountRows)).ShouldBe(1L);
     }
 
     [Fact]

@@ -1,7 +1,7 @@
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>Gives a test class new databases of every kind.</summary>
-public sealed class Databases(MariaDbServer mariaDb) : IAsyncDisposable
+public sealed class Databases(MySqlServer mySql) : IAsyncDisposable
 {
     public static TheoryData<DatabaseKind> Kinds => [.. Enum.GetValues<DatabaseKind>()];
 
@@ -13,7 +13,7 @@ public sealed class Databases(MariaDbServer mariaDb) : IAsyncDisposable
     public async Task<string?> NewAsync(DatabaseKind kind, string settings = "") => kind switch
     {
         DatabaseKind.PostgreSql => await Postgres.NewDatabaseAsync(settings),
-        DatabaseKind.MariaDb => await mariaDb.NewDatabaseAsync(settings),
+        DatabaseKind.MySql => await mySql.NewDatabaseAsync(settings),
         _ => null,
     };
 
@@ -24,5 +24,5 @@ public enum DatabaseKind
 {
     Sqlite,
     PostgreSql,
-    MariaDb,
+    MySql,
 }

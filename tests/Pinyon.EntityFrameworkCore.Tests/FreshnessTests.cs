@@ -43,7 +43,7 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
                select (change, ending),
         ];
         random.Shuffle(steps);
-        if (kind is DatabaseKind.MariaDb) steps = steps[..Tier.Size(steps.Length / 3, steps.Length)];
+        if (kind is DatabaseKind.MySql) steps = steps[..Tier.Size(steps.Length / 3, steps.Length)];
 
         foreach ((string change, Ending ending) in steps)
         {

@@ -122,9 +122,13 @@ internal static class ListWorkload
         ["update by key part"] = (db, id, n) =>
             db.Keywords.Where(k => k.ProductId == id).ExecuteUpdate(set => set.SetProperty(k => k.Weight, 1 + (n % 3))),
         ["delete by text part"] = (db, id, _) => db.Keywords.Where(k => k.Name == "k" + id).ExecuteDelete(),
-        ["moved keywords"] = (db, id, n) => db.Keywords
-            .Where(k => k.ProductId == id && db.Products.Any(p => p.Id == 1 + (n % 3) && p.Keywords.Count == 0))
-            .ExecuteUpdate(set => set.SetProperty(k => k.ProductId, 1 + (n % 3))),
+        ["moved keywords"] = (db, id, n) =>
+        {
+            // MySQL allows no subquery on the table that a statement updates.
+            if (db.Keywords.Any(k => k.ProductId == 1 + (n % 3))) return;
+            db.Keywords.Where(k => k.ProductId == id && db.Products.Any(p => p.Id == 1 + (n % 3)))
+                .ExecuteUpdate(set => set.SetProperty(k => k.ProductId, 1 + (n % 3)));
+        },
         ["caption"] = (db, id, n) => _ = db.Captions.Find($"l{n % 2}", Label.IdOf(id), 1 + (n % 3)) is { } caption
             ? db.Remove(caption)
             : db.Add(new Caption { Language = $"l{n % 2}", LabelId = Label.IdOf(id), Line = 1 + (n % 3) }),

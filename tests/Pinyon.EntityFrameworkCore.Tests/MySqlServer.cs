@@ -4,16 +4,16 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
-/// <summary>A MariaDB server that all test classes share, and that starts when the first test needs it.</summary>
-public sealed class MariaDbServer : IAsyncDisposable
+/// <summary>A MySQL server that all test classes share, and that starts when the first test needs it.</summary>
+public sealed class MySqlServer : IAsyncDisposable
 {
-    private readonly TestDatabase _server = new("mariadb");
+    private readonly TestDatabase _server = new("mysql");
     private readonly Lazy<Task> _start;
 
-    public MariaDbServer() => _start = new(StartAsync);
+    public MySqlServer() => _start = new(StartAsync);
 
     /// <summary>Returns whether a connection string comes from <see cref="NewDatabaseAsync"/>.</summary>
-    public static bool Owns(string connection) => connection.Contains("Database=maria", StringComparison.Ordinal);
+    public static bool Owns(string connection) => connection.Contains("Database=my", StringComparison.Ordinal);
 
     public static void Use(DbContextOptionsBuilder options, string connection) => options.UseMySQL(connection);
 
@@ -22,7 +22,7 @@ public sealed class MariaDbServer : IAsyncDisposable
     public async Task<string> NewDatabaseAsync(string settings = "")
     {
         await _start.Value;
-        return $"{_server.Connection};Database=maria{Guid.NewGuid():N};{settings}".TrimEnd(';');
+        return $"{_server.Connection};Database=my{Guid.NewGuid():N};{settings}".TrimEnd(';');
     }
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();

@@ -51,7 +51,7 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
     [InlineData(true)]
     public async Task A_row_enters_a_list_by_an_invisible_column(bool isWrittenByOtherModel)
     {
-        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.MariaDb));
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.MySql));
         await using ShopContext admin = shop.OpenUnobserved();
         await admin.Database.ExecuteSqlAsync($"ALTER TABLE Offers MODIFY Shelf int NOT NULL DEFAULT 0 INVISIBLE");
 
@@ -109,7 +109,7 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
         var locker = new CommitObserver(() => locking.Execute(kind switch
         {
             DatabaseKind.PostgreSql => """BEGIN; LOCK "Offers" """,
-            DatabaseKind.MariaDb => "LOCK TABLES Offers WRITE",
+            DatabaseKind.MySql => "LOCK TABLES Offers WRITE",
             _ => "BEGIN EXCLUSIVE",
         }));
         var options = new DbContextOptionsBuilder<ShopContext>(shop.Get<DbContextOptions<ShopContext>>());
@@ -126,7 +126,7 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
         }
         finally
         {
-            await locking.ExecuteAsync(kind is DatabaseKind.MariaDb ? "UNLOCK TABLES" : "COMMIT");
+            await locking.ExecuteAsync(kind is DatabaseKind.MySql ? "UNLOCK TABLES" : "COMMIT");
             await save;
         }
 

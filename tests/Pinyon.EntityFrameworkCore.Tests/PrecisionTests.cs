@@ -33,13 +33,16 @@ public sealed class PrecisionTests(Databases databases) : IClassFixture<Database
         (await db.Labels.FindAsync(Label.IdOf(3)))!.Color = 7;
         await db.SaveChangesAsync();
 
-        // MariaDB's provider stores GUIDs as text, which a writer with another model cannot recognize.
-        string[] imprecise = kind is DatabaseKind.MariaDb ? ["list by GUID"] : [];
+        // MySQL's provider stores GUIDs as text, which a writer with another model cannot recognize. Its driver
+        // does not show that an ordered result has ended after its first row.
+        string[] imprecise = kind is DatabaseKind.MySql ? ["top of a list", "list by GUID", "filtered children"] : [];
+        List<string> missing = [];
         foreach (string name in PreciseQueries)
         {
-            (await IsCachedAsync(shop, name)).ShouldBe(!imprecise.Contains(name), name);
+            if (!await IsCachedAsync(shop, name)) missing.Add(name);
         }
 
+        missing.ShouldBe(imprecise);
         shop.GetNotices().ShouldBeEmpty();
     }
 
@@ -59,7 +62,9 @@ public sealed class PrecisionTests(Databases databases) : IClassFixture<Database
             await db.SaveChangesAsync();
         }
 
-        foreach (string name in queries) (await IsCachedAsync(shop, name)).ShouldBeTrue(name);
+        // MySql.Data does not show that an ordered result has ended after its first row.
+        string? imprecise = kind is DatabaseKind.MySql ? "joined keywords" : null;
+        foreach (string name in queries) (await IsCachedAsync(shop, name)).ShouldBe(name != imprecise, name);
         shop.GetNotices().ShouldBeEmpty();
     }
 

@@ -30,7 +30,7 @@ internal sealed class Shop : IAsyncDisposable
         [.. Get<DependencyReporter>(instance).Counts.Select(each => $"{each.Key.Cause} {each.Key.Table}".Trim())];
 
     /// <summary>Creates a database with three products, and starts the instances.</summary>
-    /// <param name="connection">A connection string for PostgreSQL or MariaDB, or null for SQLite.</param>
+    /// <param name="connection">A connection string for PostgreSQL or MySQL, or null for SQLite.</param>
     /// <param name="instances">The number of instances.</param>
     /// <param name="configure">Adds to the registration of each instance.</param>
     public static async Task<Shop> StartAsync(
@@ -93,7 +93,7 @@ internal sealed class Shop : IAsyncDisposable
         await Task.WhenAll(Instances.Select(host => host.StopAsync(new CancellationToken(canceled: true))))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         foreach (IHost host in Instances) await ((IAsyncDisposable)host).DisposeAsync();
-        if (_connection is null || MariaDbServer.Owns(_connection))
+        if (_connection is null || MySqlServer.Owns(_connection))
         {
             await using ShopContext db = OpenUnobserved();
             await db.Database.EnsureDeletedAsync(); // This closes the pooled connections.
@@ -105,7 +105,7 @@ internal sealed class Shop : IAsyncDisposable
     public void UseDatabase(DbContextOptionsBuilder options)
     {
         if (_connection is null) options.UseSqlite($"Data Source={_folder.FullName}/shop.db");
-        else if (MariaDbServer.Owns(_connection)) MariaDbServer.Use(options, _connection);
+        else if (MySqlServer.Owns(_connection)) MySqlServer.Use(options, _connection);
         else options.UseNpgsql(_connection);
         options.AllowManyConfigurations();
         options.ConfigureWarnings(warnings =>

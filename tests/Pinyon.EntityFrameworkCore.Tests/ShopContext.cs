@@ -16,8 +16,8 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
         CREATE TRIGGER restock AFTER INSERT ON "Deliveries" EXECUTE FUNCTION restock();
         """;
 
-    // MariaDB has no filtered indexes, and would apply the uniqueness to all rows.
-    private const string MariaDbSetup = """
+    // MySQL has no filtered indexes, and would apply the uniqueness to all rows.
+    private const string MySqlSetup = """
         CREATE FUNCTION CountReviews(product int) RETURNS int
             RETURN (SELECT count(*) FROM Reviews WHERE ProductId = product);
         CREATE TRIGGER restock AFTER INSERT ON Deliveries FOR EACH ROW UPDATE Stocks SET Count = Count + 1;
@@ -54,14 +54,14 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
 
     public DbSet<Caption> Captions => Set<Caption>();
 
-    /// <summary>A function of PostgreSQL and MariaDB that reads the reviews.</summary>
+    /// <summary>A function of PostgreSQL and MySQL that reads the reviews.</summary>
     public static int CountReviews(int productId) => throw new NotSupportedException();
 
     public async Task CreateAsync()
     {
         await Database.EnsureCreatedAsync();
         await Database.ExecuteSqlRawAsync("""CREATE VIEW "Prices" AS SELECT "Id", "Cents" FROM "Products" """);
-        string serverSetup = Database.IsMySql() ? MariaDbSetup : PostgresSetup;
+        string serverSetup = Database.IsMySql() ? MySqlSetup : PostgresSetup;
         await Database.ExecuteSqlRawAsync(Database.IsSqlite() ? SqliteSetup : serverSetup);
         for (int id = 1; id <= 3; id++)
         {
@@ -294,6 +294,8 @@ internal sealed class Parcel : Shipment;
 internal sealed class Delivery
 {
     public int Id { get; set; }
+
+    public int Count { get; set; }
 }
 
 internal sealed class PriceRow

@@ -40,7 +40,7 @@ public sealed class UncertainCommitTests(Databases databases) : IClassFixture<Da
     [InlineData(true)]
     public async Task An_update_that_TRUNCATE_has_committed_is_invalidated_by_the_rollback(bool isDisposed)
     {
-        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.MariaDb));
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.MySql));
         await shop.ReadPriceAsync(1);
         await using ShopContext db = shop.Open();
 
@@ -58,7 +58,7 @@ public sealed class UncertainCommitTests(Databases databases) : IClassFixture<Da
     [MemberData(nameof(Endings))]
     public async Task What_a_session_at_READ_UNCOMMITTED_has_seen_is_invalidated_by_the_rollback(string ending)
     {
-        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.MariaDb));
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.MySql));
         await using ShopContext dirty = shop.Open();
         await dirty.Database.OpenConnectionAsync();
         await dirty.Database.ExecuteSqlAsync($"SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED");

@@ -18,8 +18,8 @@ public sealed class UnobservedDataTests(Databases databases) : IClassFixture<Dat
     [InlineData(DatabaseKind.PostgreSql, "Dapper")]
     [InlineData(DatabaseKind.PostgreSql, "ADO.NET")]
     [InlineData(DatabaseKind.PostgreSql, "new context")]
-    [InlineData(DatabaseKind.MariaDb, "Dapper")]
-    [InlineData(DatabaseKind.MariaDb, "ADO.NET")]
+    [InlineData(DatabaseKind.MySql, "Dapper")]
+    [InlineData(DatabaseKind.MySql, "ADO.NET")]
     public async Task A_command_that_no_registered_context_sent_depends_on_every_table_and_warns_once(
         DatabaseKind kind, string how)
     {
@@ -45,7 +45,7 @@ public sealed class UnobservedDataTests(Databases databases) : IClassFixture<Dat
             if (how is "new context") return other.Products.Find(1)!.Cents;
 
             await using DbDataSource source =
-                kind is DatabaseKind.MariaDb ? new MySqlDataSource(database) : NpgsqlDataSource.Create(database);
+                kind is DatabaseKind.MySql ? new MySqlDataSource(database) : NpgsqlDataSource.Create(database);
             await using DbCommand command = source.CreateCommand(PriceQuery);
             return (int)command.ExecuteScalar()!;
         });
@@ -88,8 +88,8 @@ public sealed class UnobservedDataTests(Databases databases) : IClassFixture<Dat
 
     [Theory]
     [InlineData(DatabaseKind.Sqlite, "LINQ", true)]
-    [InlineData(DatabaseKind.MariaDb, "LINQ", true)]
-    [InlineData(DatabaseKind.MariaDb, "MySqlConnector", true)]
+    [InlineData(DatabaseKind.MySql, "LINQ", true)]
+    [InlineData(DatabaseKind.MySql, "MySqlConnector", true)]
     [InlineData(DatabaseKind.PostgreSql, "LINQ", true)]
     [InlineData(DatabaseKind.PostgreSql, "raw", true)]
     [InlineData(DatabaseKind.PostgreSql, "Dapper", true)]
@@ -119,7 +119,7 @@ public sealed class UnobservedDataTests(Databases databases) : IClassFixture<Dat
             {
                 "raw" => db.Database.SqlQueryRaw<int>(sql).AsEnumerable().Single(),
                 "Dapper" => db.Database.GetDbConnection().QuerySingle<int>(sql),
-                "MySqlConnector" => traced!.QuerySingle<int>(sql),
+                "MySqlConnector" => traced!.QuerySingle<int>(sql.Replace("AS int", "AS signed")),
                 "parameter" => db.Offers.Count(offer => offer.SaleEnds > parameter),
                 _ => db.Offers.Count(offer => offer.SaleEnds > DateTime.UtcNow),
             });

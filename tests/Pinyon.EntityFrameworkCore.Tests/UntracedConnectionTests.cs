@@ -11,7 +11,7 @@ public sealed class UntracedConnectionTests(Databases databases) : IClassFixture
 {
     [Theory]
     [InlineData(DatabaseKind.Sqlite)]
-    [InlineData(DatabaseKind.MariaDb)]
+    [InlineData(DatabaseKind.MySql)]
     public async Task A_save_reaches_what_Dapper_has_read_on_the_connection_of_a_context(DatabaseKind kind)
     {
         await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
@@ -27,7 +27,7 @@ public sealed class UntracedConnectionTests(Databases databases) : IClassFixture
 
     [Theory]
     [InlineData(DatabaseKind.Sqlite)]
-    [InlineData(DatabaseKind.MariaDb)]
+    [InlineData(DatabaseKind.MySql)]
     public async Task What_Dapper_has_read_in_a_transaction_is_not_cached(DatabaseKind kind)
     {
         await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
@@ -43,7 +43,7 @@ public sealed class UntracedConnectionTests(Databases databases) : IClassFixture
     [Fact]
     public async Task The_transactions_of_both_drivers_for_MySQL_are_detected()
     {
-        string? database = await databases.NewAsync(DatabaseKind.MariaDb);
+        string? database = await databases.NewAsync(DatabaseKind.MySql);
         await using Shop shop = await Shop.StartAsync(database);
         await using ShopContext db = shop.OpenUnobserved();
         await using var traced = new MySqlConnection(database);

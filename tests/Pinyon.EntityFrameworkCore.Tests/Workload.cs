@@ -77,7 +77,9 @@ internal static class Workload
             db.Products.Where(p => p.Id == id).ExecuteUpdate(set => set.SetProperty(p => p.Cents, n)),
         ["asynchronous update"] = (db, _, n) =>
             db.Labels.ExecuteUpdateAsync(set => set.SetProperty(label => label.Color, n)).GetAwaiter().GetResult(),
-        ["update by join"] = (db, id, n) => db.Products.Where(p => p.Category!.Id == id && p.Category.Rank >= 0)
+        ["update by join"] = (db, id, n) => (db.Database.IsMySql() // That provider writes an invalid join.
+                ? db.Products.Where(p => db.Categories.Any(c => c.Id == p.CategoryId && c.Id == id && c.Rank >= 0))
+                : db.Products.Where(p => p.Category!.Id == id && p.Category.Rank >= 0))
             .ExecuteUpdate(set => set.SetProperty(p => p.Cents, n)),
         ["update of a key"] = (db, _, _) => MoveStock(db),
         ["delete by key"] = (db, id, _) => db.Categories.Where(c => c.Id == id).ExecuteDelete(),

@@ -125,8 +125,7 @@ internal static class ConnectionInspector
         return false;
     }
 
-    /// <summary>Returns whether a connection is one of MySql.Data, the driver of Oracle's provider.</summary>
-    public static bool IsMySqlData(DbConnection connection) =>
+    private static bool IsMySqlData(DbConnection connection) =>
         connection.GetType().FullName is "MySql.Data.MySqlClient.MySqlConnection";
 
     // The server sends its status with every reply.

@@ -13,6 +13,9 @@ internal static class ProviderNames
 
     public const string SqlServer = "Microsoft.EntityFrameworkCore.SqlServer";
 
+    /// <summary>The provider that uses the driver MySql.Data.</summary>
+    public const string OracleMySql = "MySql.EntityFrameworkCore";
+
     /// <summary>Returns <see cref="DatabaseFacade.ProviderName"/> without its search of all providers.</summary>
     public static string Of(DbContext context) => context.GetService<IDatabaseProvider>().Name;
 

@@ -32,9 +32,9 @@ internal static class UntracedConnections
     {
         if (_isOwnAccess || !ForeignCommandDetector.IsWatching) return;
         DbContext context = connection.Context;
-        DbConnection untraced = connection.DbConnection;
-        if (ProviderNames.Of(context) is not ProviderNames.Sqlite && !ConnectionInspector.IsMySqlData(untraced)) return;
+        if (ProviderNames.Of(context) is not (ProviderNames.Sqlite or ProviderNames.OracleMySql)) return;
 
+        DbConnection untraced = connection.DbConnection;
         bool isInTransaction = connection.CurrentTransaction is not null
             || OpenTransactions.FindAmbient(context) is not null
             || ConnectionInspector.HasTransaction(untraced);

@@ -118,7 +118,11 @@ internal sealed class FactoryRead
     public bool MayHaveMissedRows(DbDataReader reader)
     {
         if (_rowCount != 1 || !_footprint.IsOrdered) return false;
-        if (_isBuffered) return true;
+
+        // Only these drivers are known to throw after the last row. MySql.Data keeps returning that row.
+        bool showsEnd =
+            ProviderNames.Of(_context) is ProviderNames.PostgreSql or ProviderNames.Sqlite or ProviderNames.SqlServer;
+        if (_isBuffered || !showsEnd) return true;
         try
         {
             reader.IsDBNull(0);

@@ -1,7 +1,7 @@
 namespace Pinyon.TestKit.Processes;
 
 /// <summary>A real database with the table <c>t</c>; a server is on loopback, with TLS and a password.</summary>
-/// <param name="kind">sqlite, postgres or mariadb.</param>
+/// <param name="kind">sqlite, postgres, mariadb or mysql.</param>
 internal sealed class TestDatabase(string kind) : IAsyncDisposable
 {
     public const string Password = "cone-4711";
@@ -10,6 +10,7 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
     public const string Postgres18 = "/opt/pinyon-tests/postgresql-18";
 
     private const string MariaDb = "/usr/sbin/mariadbd";
+    private const string MySql = "/opt/pinyon-tests/mysql-9/bin/mysqld";
     private const string PostgresVersions = "/usr/lib/postgresql";
 
     private const string Table = """
@@ -74,6 +75,20 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
             --init-file=$PWD/init.sql --ssl-cert=$PWD/cert --ssl-key=$PWD/key --max-allowed-packet=1G
         """;
 
+    private string MySqlScript => $"""
+        flags="--no-defaults --datadir=$PWD/data --tmpdir=$PWD --skip-log-bin --innodb-flush-method=nosync"
+        {MySql} $flags --initialize-insecure
+        cat - table.sql >init.sql <<END
+        SET NAMES utf8mb4;
+        CREATE DATABASE shop;
+        CREATE USER jay IDENTIFIED BY '{Password}';
+        GRANT ALL ON *.* TO jay;
+        USE shop;
+        END
+        exec {MySql} $flags --bind-address=127.0.0.1 --port={Port} --socket=$PWD/socket --skip-name-resolve \
+            --mysqlx=off --init-file=$PWD/init.sql
+        """;
+
     /// <summary>Starts the database unless it is running. Skips the test if the database is not installed.</summary>
     public async Task StartAsync()
     {
@@ -82,6 +97,7 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
         {
             "postgres" => (Postgres is not null, PostgresScript, "ready to accept connections"),
             "mariadb" => (File.Exists(MariaDb), MariaDbScript, "ready for connections"),
+            "mysql" => (File.Exists(MySql), MySqlScript, "ready for connections"),
             _ => (File.Exists("/usr/bin/sqlite3"), "sqlite3 db <table.sql; echo ready; exec sleep 1h", "ready"),
         };
         Tier.Require(isInstalled, $"{PostgresFolder ?? kind} is not installed");
