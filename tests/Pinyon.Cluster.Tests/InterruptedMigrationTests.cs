@@ -88,7 +88,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     public async Task A_progressing_migration_outlasts_its_timeout_until_a_second_signal()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
-        await StartAsync(cluster, cluster.Nodes, ["--migration-timeout", "4s", .. Slowly]);
+        await StartAsync(cluster, cluster.Nodes, ["--migration-timeout", "4s", "--replicas", "0", .. Slowly]);
         await FillAsync(cluster);
         RunningProcess leaving = cluster.Nodes[1].Process;
 

@@ -74,7 +74,7 @@ public sealed class DashboardLookupTests(Chromium chromium) : IAsyncDisposable
     {
         IPage page = await OpenAsync();
         await Carts.SetAsync("pine", Nut, Cancellation);
-        await Carts.SetAsync(" oak", Nut, Cancellation);
+        await Carts.SetAsync("red  oak", Nut, Cancellation);
         (string Key, string Shown)[] cases =
         [
             ("pine ", "pine␣"),
@@ -90,8 +90,8 @@ public sealed class DashboardLookupTests(Chromium chromium) : IAsyncDisposable
             await Expect(page.Locator("#verdict")).ToContainTextAsync($"{shown} is not cached");
         }
 
-        await page.Locator("#largest-keys button", new() { HasText = "␣oak" }).ClickAsync();
-        await Expect(page.Locator("#verdict")).ToContainTextAsync("␣oak is cached");
+        await page.Locator("#largest-keys button", new() { HasText = "red␣␣oak" }).ClickAsync();
+        await Expect(page.Locator("#verdict")).ToContainTextAsync("red␣␣oak is cached");
     }
 
     [Fact]
