@@ -48,7 +48,7 @@ def machine():
 def versions():
     packages = (ROOT / "Directory.Packages.props").read_text()
     found = {
-        ".NET": find(r"Microsoft\.NETCore\.App (10\.\S+)", output("dotnet", "--list-runtimes")),
+        ".NET": find(r"Microsoft\.NETCore\.App (11\.\S+)", output("dotnet", "--list-runtimes")),
         "Redis": find(r" v=(\S+)", output("redis-server", "--version")),
         "groupcache": output("dpkg-query", "-W", "-f", "${Version}", "golang-github-golang-groupcache-dev"),
         "Go": find(r" go(\d\S+)", output("go", "version")),
