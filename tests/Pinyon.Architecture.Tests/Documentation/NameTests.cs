@@ -13,7 +13,7 @@ public sealed partial class NameTests
         "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
         "IBufferWriter", "IHostEnvironment.ApplicationName", "IMemoryCache", "IChangeToken", "ImmutableArray",
         "JsonElement", "OperationCanceledException", "NotSupportedException", "DateTime", "Lazy",
-        "ReferenceEqualityComparer", "ReadOnlyCollection", "IReadOnlySet", "IEnumerable",
+        "ReferenceEqualityComparer", "ReadOnlyCollection", "CacheView", "IEnumerable",
         "AllowAnonymous", "RequireAuthorization",
 
         // NodaTime
