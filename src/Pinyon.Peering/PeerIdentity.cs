@@ -174,8 +174,8 @@ internal sealed class PeerIdentity : IDisposable
 
     /// <summary>Throws the refusal of a certificate that has ended a TLS handshake, if there was one.</summary>
     /// <remarks>
-    /// <see cref="SslStream"/> wraps the exception of this node's validation. That of the other member's validation
-    /// arrives as an alert, possibly before that member has presented its own certificate.
+    /// If this node refuses the other member's certificate, <see cref="SslStream"/> wraps the reason in another
+    /// exception. If the other member refuses this node's certificate, only a TLS alert without a reason arrives.
     /// </remarks>
     internal void ThrowIfRefused(Exception failure)
     {

@@ -58,7 +58,8 @@ internal sealed class ValueCodec<T>(
     /// <summary>The serialized members of <typeparamref name="T"/>, which a loaded entry records.</summary>
     public TypeShape Shape => field ??= TypeShape.Of(typeof(T), JsonOptions);
 
-    /// <summary>Whether the type is the content of a <c>CacheView</c>, whose copy lacks only a size hint.</summary>
+    /// <summary>Whether the type is the one in which Blazor's <c>CacheView</c> caches its rendered content.</summary>
+    /// <remarks>Its serializer omits a size that readers do not need, so its copies are not compared.</remarks>
     public static bool IsBlazorView { get; } =
         typeof(T).Name is "SerializedRenderFragment" && typeof(T).IsInNamespace("Microsoft.AspNetCore.Components");
 

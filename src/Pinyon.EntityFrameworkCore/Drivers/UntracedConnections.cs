@@ -5,8 +5,9 @@ using Microsoft.EntityFrameworkCore.Storage;
 namespace Pinyon.EntityFrameworkCore.Drivers;
 
 /// <summary>
-/// Makes a factory depend on every table as soon as it takes a context's connection of SQLite's driver or of
-/// MySql.Data, because Pinyon does not see the commands that Dapper or ADO.NET then send.
+/// Makes a factory depend on every table as soon as it takes a context's connection, if the driver is that of
+/// SQLite or MySql.Data. Pinyon does not see the commands that Dapper or ADO.NET send through those drivers. In a
+/// transaction, such a factory's result is not cached.
 /// </summary>
 internal static class UntracedConnections
 {

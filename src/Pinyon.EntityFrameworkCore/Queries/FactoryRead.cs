@@ -119,7 +119,8 @@ internal sealed class FactoryRead
     {
         if (_rowCount != 1 || !_footprint.IsOrdered) return false;
 
-        // Only these drivers are known to throw after the last row. MySql.Data keeps returning that row.
+        // The check below needs a reader that throws if a column is read after the last row. That of MySql.Data
+        // returns the last row instead, so only the providers that are known to throw use the check.
         bool showsEnd =
             ProviderNames.Of(_context) is ProviderNames.PostgreSql or ProviderNames.Sqlite or ProviderNames.SqlServer;
         if (_isBuffered || !showsEnd) return true;
