@@ -65,6 +65,9 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
         Random[] randoms = [.. Enumerable.Range(0, 6).Select(i => new Random((10 * seed) + i))];
         int commits = 0;
 
+        // MySql.Data confuses overlapping scopes, as MySqlDataTests shows. Other transactions still overlap with each.
+        using var ambientPermits = new SemaphoreSlim(kind is DatabaseKind.MySql ? 1 : 3);
+
         for (int round = 1; round <= Tier.Size(10, 25); round++)
         {
             var writers = Task.WhenAll(Enumerable.Range(0, 3).Select(i => Task.Run(() => WriteAsync(i, round))));
@@ -95,15 +98,21 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
             for (int i = 0; i < 3; i++) (await ReadCounterAsync(writer, i)).ShouldBe(round);
 
             Random random = randoms[writer];
+            string change = Workload.Changes.Keys.ElementAt(random.Next(Workload.Changes.Count));
+            Ending ending = random.GetItems(Enum.GetValues<Ending>(), 1)[0];
+            if (IsAmbient(ending)) await ambientPermits.WaitAsync();
             try
             {
-                string change = Workload.Changes.Keys.ElementAt(random.Next(Workload.Changes.Count));
-                await ChangeAsync(shop, change, random.GetItems(Enum.GetValues<Ending>(), 1)[0], random);
+                await ChangeAsync(shop, change, ending, random);
                 Interlocked.Increment(ref commits);
             }
             catch (Exception exception) when (exception.GetBaseException() is DbException or DbUpdateException)
             {
                 // The writers conflict.
+            }
+            finally
+            {
+                if (IsAmbient(ending)) ambientPermits.Release();
             }
         }
     }
@@ -189,13 +198,13 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
         if (counts) oldHits.ShouldBeGreaterThan(Reads.Length);
     }
 
+    private static bool IsAmbient(Ending ending) => ending is Ending.AmbientCommit or Ending.AmbientRollback;
+
     private static async Task ChangeAsync(Shop shop, string change, Ending ending, Random random)
     {
         int instance = random.Next(3);
         bool isAsync = random.Next(2) == 0;
-        using TransactionScope? ambient = ending is Ending.AmbientCommit or Ending.AmbientRollback
-            ? new TransactionScope(TransactionScopeAsyncFlowOption.Enabled)
-            : null;
+        using TransactionScope? ambient = IsAmbient(ending) ? new(TransactionScopeAsyncFlowOption.Enabled) : null;
         await using ShopContext db = shop.Open(instance);
         await using IDbContextTransaction? transaction = await BeginAsync(db, ending);
 
