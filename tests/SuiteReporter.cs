@@ -27,12 +27,19 @@ internal sealed class SuiteReporter : IRunnerReporter
     {
         // Hosts that tests start in this process log to the console. The logger keeps the original writer.
         Console.SetOut(TextWriter.Null);
+        HangDetector.Start(logger);
         return new(new Handler(logger));
     }
 
     private sealed class Handler(IRunnerLogger logger) : QuietReporterMessageHandler(logger)
     {
         private readonly Dictionary<string, ITestClassStarting> _running = [];
+
+        public override bool OnMessage(IMessageSinkMessage message)
+        {
+            HangDetector.OnMessage(message);
+            return base.OnMessage(message);
+        }
 
         protected override void HandleTestClassStarting(MessageHandlerArgs<ITestClassStarting> args)
         {

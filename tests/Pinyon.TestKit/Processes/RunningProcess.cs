@@ -38,6 +38,9 @@ internal sealed class RunningProcess : IAsyncDisposable
             UseShellExecute = false,
         };
 
+        // A test process that crashes or is killed disposes nothing.
+        if (OperatingSystem.IsLinux()) start.KillOnParentExit = true;
+
         // Run with the settings that users get. test.sh changes this one for the test process only.
         start.Environment.Remove("DOTNET_EnableWriteXorExecute");
 

@@ -106,7 +106,7 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
 
         // The servers refuse to run as root.
         string shell = Environment.IsPrivilegedProcess
-            ? "chown -R 65534 .; exec setpriv --reuid 65534 --regid 65534 --clear-groups bash"
+            ? "chown -R 65534 .; exec setpriv --reuid 65534 --regid 65534 --clear-groups --pdeathsig keep bash"
             : "exec bash";
         string[] command = [.. Host?.Prefix ?? [], "bash", "-ec", $"cd \"$0\"; {shell} -ec \"$1\"", _directory, script];
         _process = RunningProcess.Start(command[0], command[1..]);
