@@ -87,12 +87,14 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_deadlock_on_MySQL_does_not_lose_the_transaction_in_silence(bool hasTimeout)
+    [InlineData(true, false)]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    public async Task A_deadlock_on_MySQL_does_not_lose_the_transaction_in_silence(bool isTakenEarlier, bool hasTimeout)
     {
         await using Shop shop = await StartWithExpiredValueAsync(DatabaseKind.MySql);
         await using ShopContext db = shop.Open();
+        DbConnection? earlier = isTakenEarlier ? db.Database.GetDbConnection() : null;
         await using ShopContext rival = shop.OpenUnobserved();
         await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();
         await db.Database.ExecuteSqlAsync($"UPDATE Products SET Cents = 7 WHERE Id = 1");
@@ -111,7 +113,7 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
         await blocked;
         error.ShouldBeAssignableTo<DbException>().ShouldNotBeNull().Message.ShouldContain("Deadlock");
 
-        async ValueTask<int> LoadAsync(CancellationToken _) => await db.Database.GetDbConnection()
+        async ValueTask<int> LoadAsync(CancellationToken _) => await (earlier ?? db.Database.GetDbConnection())
             .QuerySingleAsync<int>("SELECT Cents FROM Offers WHERE Id = 1 FOR UPDATE");
     }
 

@@ -90,15 +90,16 @@ internal sealed class FactoryCaller(long calledAt)
     /// <summary>Returns whether a failure of the factory may have aborted the caller's transaction.</summary>
     /// <remarks>
     /// Fail-safe must not hide such a failure. PostgreSQL answers the commit of an aborted transaction with a rollback,
-    /// and reports no error.
+    /// and reports no error. So does MySQL after a deadlock, whose victim is rarely a query outside a transaction.
     /// </remarks>
     public bool MustSee(Exception failure)
     {
-        if (_isCommitPrevented || (!_lendsTransaction && AmbientTransaction is null)) return false;
+        if (_isCommitPrevented) return false;
+        if (!_lendsTransaction && AmbientTransaction is null) return IsCausedBy(failure, IsMySqlDeadlock);
 
         // The load does not wait for the error of a command that it has cancelled.
         if (_lendsTransaction && failure is OperationCanceledException or TimeoutException) return true;
-        return IsCausedByDatabase(failure);
+        return IsCausedBy(failure, static _ => true);
     }
 
     /// <summary>Refuses further uses of the caller's resources, and cancels and awaits the running ones.</summary>
@@ -146,13 +147,16 @@ internal sealed class FactoryCaller(long calledAt)
         }
     }
 
-    private static bool IsCausedByDatabase(Exception? failure) => failure switch
+    private static bool IsCausedBy(Exception? failure, Func<DbException, bool> matches) => failure switch
     {
         null => false,
-        DbException => true,
-        AggregateException all => all.InnerExceptions.Any(IsCausedByDatabase),
-        _ => IsCausedByDatabase(failure.InnerException),
+        DbException error when matches(error) => true,
+        AggregateException all => all.InnerExceptions.Any(each => IsCausedBy(each, matches)),
+        _ => IsCausedBy(failure.InnerException, matches),
     };
+
+    // Both MySql.Data and MySqlConnector store the server's error number under this key.
+    private static bool IsMySqlDeadlock(DbException error) => error.Data["Server Error Code"] is 1213;
 
     private static Transaction? FindAmbientTransaction()
     {
