@@ -184,10 +184,14 @@ internal sealed class ComparedType
         bool isRemovedFromContract =
             Contract is { Kind: JsonTypeInfoKind.Object } && property is { GetMethod.IsPublic: true };
         bool isIgnored = isRemovedFromContract || HasIgnoreAttribute(stored) || HasIgnoreAttribute(property);
-        MemberRole role = Detector.MappedMembers.GetRole(stored, member);
+
+        // A union's contract has no properties, although JSON writes its value, which is never a mere reference.
+        bool isUnion = Type.IsDefined(typeof(UnionAttribute), inherit: false);
+        MemberRole role = isUnion ? MemberRole.Data : Detector.MappedMembers.GetRole(stored, member);
         var classifier = new ReferenceClassifier(
             Type, member, isIgnored || Method is CopyMethod.Omitted, role, Detector.MappedMembers);
-        bool isSerialized = Method is CopyMethod.Serializer && !isIgnored;
+        bool isWrittenWhole = Method is CopyMethod.Serializer || Contract is { Kind: JsonTypeInfoKind.Union };
+        bool isSerialized = isWrittenWhole && !isIgnored;
         return new(this, stored, property, isSerialized ? CopyMethod.Serializer : CopyMethod.Omitted, classifier);
     }
 

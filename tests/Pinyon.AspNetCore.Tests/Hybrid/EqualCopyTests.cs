@@ -56,6 +56,9 @@ public sealed partial class EqualCopyTests
         ["half of a surrogate pair"] = Case(new[] { "\ud800" }),
         ["kind that a converter changes"] = Case(new Stamped(Noon)),
         ["ignored member in a union"] = Case<Choice[]>([new Ignored<int> { Value = 1 }]),
+        ["read-only entities in a union"] = Case<Either<Basket>[]>([new Basket { Products = { new() { Id = 1 } } }]),
+        ["only private state in a union"] = Case<Either<Token>[]>([new Token(1)]),
+        ["case of a closed class"] = Case<Payment>(new Card(7)),
         ["default that a type ignores"] = Case(new Sparse { Count = 0 }),
         ["read-only set with a comparer"] = Case<IReadOnlySet<string>>(new HashSet<string>(IgnoreCase) { "a" }),
     };
@@ -89,6 +92,8 @@ public sealed partial class EqualCopyTests
         ["object in a union"] = Case<Choice>(new Ignored<int>()),
         ["text in a union"] = Case<Choice>("a"),
         ["list in a union"] = Case<Choice>(new List<int> { 1 }),
+        ["entities in a union"] = Case<Either<List<Product>>>(new List<Product> { new() { Id = 1 } }),
+        ["ignored entity in a union"] = Case<Either<Ignored<Product>>>(new Ignored<Product> { Value = new() }),
         ["read-only set"] = Case<IReadOnlySet<int>>(new HashSet<int> { 1 }),
     };
 
@@ -348,6 +353,30 @@ public sealed partial class EqualCopyTests
     }
 
     private union Choice(Ignored<int>, string, List<int>);
+
+    private union Either<T>(T, string);
+
+    private sealed class Basket
+    {
+        public List<Product> Products { get; } = [];
+    }
+
+    private sealed class Token
+    {
+        private readonly int _secret;
+
+        public Token()
+        {
+        }
+
+        public Token(int secret) => _secret = secret;
+
+        public override string ToString() => $"{_secret}";
+    }
+
+    private closed record Payment;
+
+    private sealed record Card(int Number) : Payment;
 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     private sealed class Sparse
