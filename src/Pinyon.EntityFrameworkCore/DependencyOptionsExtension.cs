@@ -2,6 +2,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Internal;
+using Microsoft.EntityFrameworkCore.Metadata.Conventions.Infrastructure;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
@@ -73,6 +74,7 @@ internal sealed class DependencyOptionsExtension(
         }
 
         ConnectionObserver.AddTo(services);
+        services.AddScoped<IConventionSetPlugin, UnenforcedForeignKeys>();
         if (_provider.GetType().Name is "NpgsqlOptionsExtension") CommandObserver.AddTo(services);
         Decorate<IRelationalDatabaseFacadeDependencies>(services, static (inner, provider) => new GuardedDatabaseFacade(
             inner,

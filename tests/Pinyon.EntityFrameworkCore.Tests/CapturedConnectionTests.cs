@@ -102,16 +102,23 @@ public sealed class CapturedConnectionTests(Databases databases) : IClassFixture
         // The database rolls back the transaction that has changed fewer rows.
         await using IDbContextTransaction larger = await rival.Database.BeginTransactionAsync();
         await rival.Database.ExecuteSqlAsync($"UPDATE Offers SET Cents = 7");
-        Task blocked = rival.Database.ExecuteSqlAsync($"UPDATE Products SET Cents = 8 WHERE Id = 1");
+        var soft = new PinyonEntryOptions { IsFailSafeEnabled = true, FactorySoftTimeout = TimeSpan.FromSeconds(2) };
+        Task blocked = CauseDeadlockAsync();
 
         Exception? error = await Record.ExceptionAsync(async () =>
         {
-            await shop.Get<PinyonHybridCache>().GetOrCreateAsync("value", LoadAsync, hasTimeout ? Soft : FailSafe);
+            await shop.Get<PinyonHybridCache>().GetOrCreateAsync("value", LoadAsync, hasTimeout ? soft : FailSafe);
             await transaction.CommitAsync();
         });
 
         await blocked;
         error.ShouldBeAssignableTo<DbException>().ShouldNotBeNull().Message.ShouldContain("Deadlock");
+
+        async Task CauseDeadlockAsync()
+        {
+            if (hasTimeout) await Task.Delay(1.5 * soft.FactorySoftTimeout.Value, TimeProvider.System);
+            await rival.Database.ExecuteSqlAsync($"UPDATE Products SET Cents = 8 WHERE Id = 1");
+        }
 
         async ValueTask<int> LoadAsync(CancellationToken _) => await (earlier ?? db.Database.GetDbConnection())
             .QuerySingleAsync<int>("SELECT Cents FROM Offers WHERE Id = 1 FOR UPDATE");

@@ -8,6 +8,7 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// Shows, without Pinyon, a fault of the driver MySql.Data that docs/dotnet/efcore.md warns of, and that
 /// <see cref="FreshnessTests"/> avoids. When a new version of the driver fails this test, remove both.
 /// </summary>
+[Collection(typeof(RunsAlone))]
 public sealed class MySqlDataTests(MySqlServer mySql)
 {
     [Fact]

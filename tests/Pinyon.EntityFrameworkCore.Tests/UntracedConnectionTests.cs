@@ -28,6 +28,28 @@ public sealed class UntracedConnectionTests(Databases databases) : IClassFixture
     [Theory]
     [InlineData(DatabaseKind.Sqlite)]
     [InlineData(DatabaseKind.MySql)]
+    public async Task An_earlier_connection_makes_a_factory_depend_on_every_table_only_if_Dapper_opens_it(
+        DatabaseKind kind)
+    {
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
+        await using ShopContext db = shop.Open();
+        DbConnection earlier = db.Database.GetDbConnection();
+        (await ReadWithDapperAsync(), await ReadWithLinqAsync(), shop.Loads).ShouldBe((0, 0, 2));
+
+        Workload.Changes["update by key"](db, 1, 7);
+
+        (await ReadWithDapperAsync(), await ReadWithLinqAsync(), shop.Loads).ShouldBe((7, 0, 3));
+
+        Task<int> ReadWithDapperAsync() =>
+            shop.ReadAsync("max", _ => earlier.ExecuteScalar<int>("SELECT max(Cents) FROM Products"));
+
+        Task<int> ReadWithLinqAsync() =>
+            shop.ReadAsync("second", _ => db.Products.Where(p => p.Id == 2).Select(p => p.Cents).Single());
+    }
+
+    [Theory]
+    [InlineData(DatabaseKind.Sqlite)]
+    [InlineData(DatabaseKind.MySql)]
     public async Task What_Dapper_has_read_in_a_transaction_is_not_cached(DatabaseKind kind)
     {
         await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));

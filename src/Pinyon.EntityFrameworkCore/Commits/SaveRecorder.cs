@@ -20,7 +20,8 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
     {
         List<IReadOnlyModificationCommand> commands = [];
         bool hasFailed = false;
-        bool wasClosed = connection.Open();
+        bool wasClosed;
+        using (ForeignCommandDetector.Suppress()) wasClosed = connection.Open();
         using var probe = CommitProbe.TryStart(connection);
         try
         {
@@ -48,7 +49,8 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         CallerContext.LeaveInAsyncMethod();
         List<IReadOnlyModificationCommand> commands = [];
         bool hasFailed = false;
-        bool wasClosed = await connection.OpenAsync(cancellationToken);
+        bool wasClosed;
+        using (ForeignCommandDetector.Suppress()) wasClosed = await connection.OpenAsync(cancellationToken);
         using CommitProbe? probe = await CommitProbe.TryStartAsync(connection, isAsync: true);
         try
         {

@@ -23,7 +23,10 @@ internal static class ExposedConnections
 
     public static void Add(DbConnection connection, DbContext context)
     {
-        if (Contexts.TryAdd(connection, context)) connection.StateChange += OnStateChange;
+        if (!Contexts.TryAdd(connection, context)) return;
+
+        connection.StateChange += OnStateChange;
+        UntracedConnections.Watch(connection, context);
     }
 
     public static bool Contains(DbConnection connection) => Contexts.TryGetValue(connection, out _);

@@ -51,7 +51,7 @@ internal sealed class EntityCoverage(IEntityType type, DatabaseTags names, Entry
     {
         if (column.FindColumnMapping(type) is not { } mapping || mapping.Property.IsShadowProperty()) return null;
 
-        object? value = mapping.Property.GetGetter().GetClrValue(entity);
+        object? value = mapping.Property.GetGetter().GetClrValueUsingContainingEntity(entity);
         return TagValue.TryFormat(TagValue.ToProviderValue(value, mapping.TypeMapping));
     }
 }

@@ -225,6 +225,7 @@ internal sealed class SelectAnalysis
             && (from as ColumnExpression)?.TableAlias != principal.Alias
             && FindRequiredColumn(_select, from) is { } column
             && column.Table.ForeignKeyConstraints.Any(key => key.PrincipalTable == principal.Table
+                && !UnenforcedForeignKeys.Contains(key)
                 && key.Columns.SequenceEqual([column])
                 && key.PrincipalColumns[0].Name == target.Name);
     }
