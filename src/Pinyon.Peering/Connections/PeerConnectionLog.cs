@@ -12,4 +12,9 @@ internal static partial class PeerConnectionLog
 
     [LoggerMessage(4, LogLevel.Error, "This node failed to handle a {Operation} request from another member.")]
     public static partial void HandlerFailed(ILogger logger, PeerOperation operation, Exception exception);
+
+    [LoggerMessage(5, LogLevel.Warning,
+        "This node did not acknowledge a {Operation} request from another member: {Reason} "
+        + "Check that this node has enough processor time and memory.")]
+    public static partial void OutcomeUnknown(ILogger logger, PeerOperation operation, string reason);
 }

@@ -117,6 +117,20 @@ public sealed class InboundConnectionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_write_with_an_unknown_outcome_tells_its_sender_why_and_is_no_fault_of_the_handler()
+    {
+        _handler.Failure = new CacheException(CacheFailure.OutcomeUnknown, "The owner was paused.");
+        _handler.FailsNext = true;
+
+        await GreetAsync(Get(1));
+
+        (FrameHeader frame, byte[] words) = await _client.ReadAsync();
+        (frame.Type, words[0]).ShouldBe((FrameType.Rejection, (byte)RejectionCode.Failed));
+        Encoding.UTF8.GetString(words).ShouldEndWith("The owner was paused.");
+        _host.Warnings.ShouldHaveSingleItem().ShouldNotContain(nameof(CacheException));
+    }
+
+    [Fact]
     public async Task A_load_with_a_duplicate_request_ID_closes_the_connection()
     {
         _handler.Hold();

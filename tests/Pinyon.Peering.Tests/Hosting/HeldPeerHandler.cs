@@ -18,6 +18,8 @@ internal sealed class HeldPeerHandler : IPeerHandler
 
     public bool FailsNext { get; set; }
 
+    public Exception Failure { get; set; } = new InvalidOperationException("secret");
+
     /// <summary>The bytes that each value has in addition to its key.</summary>
     public int Padding { get; set; }
 
@@ -45,7 +47,7 @@ internal sealed class HeldPeerHandler : IPeerHandler
         if (FailsNext)
         {
             FailsNext = false;
-            throw new InvalidOperationException("secret");
+            throw Failure;
         }
 
         return new PeerReply(1, 2, [.. request.Items.Select(item =>

@@ -241,6 +241,11 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             };
             connection.Reject(requestId, code, notReceived.Message);
         }
+        catch (CacheException unknown) when (unknown.Failure is CacheFailure.OutcomeUnknown)
+        {
+            PeerConnectionLog.OutcomeUnknown(context.Logger, operation, unknown.Message);
+            connection.Reject(requestId, RejectionCode.Failed, unknown.Message);
+        }
         catch (Exception error)
         {
             if (closing.IsCancellationRequested || cancellation is { IsCancellationRequested: true }) return;
