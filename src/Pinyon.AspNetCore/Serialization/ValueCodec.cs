@@ -164,7 +164,9 @@ internal sealed class ValueCodec<T>(
         const string JsonFix = "Cache a type without that part, register a JsonConverter or another serializer, or "
             + "keep the data in members of a specific type that JSON writes and sets: public or with [JsonInclude], "
             + "writable or in a [JsonConstructor], and not in a collection class. A comparer must be set by a "
-            + "collection's constructor. [JsonIgnore] can leave out only a reference to a parent or another entity.";
+            + "collection's constructor. A base class needs [JsonDerivedType] or [JsonPolymorphic], and a union of "
+            + "several objects needs [JsonUnion] with a classifier. [JsonIgnore] can leave out only a reference to a "
+            + "parent or another entity.";
         const string OtherFix = "Cache a type without that part, or make the serializer write it exactly. An "
             + "attribute that ignores a member can leave out only a reference to a parent or another entity.";
         return new(default!) { Loss = $"{cause} {(IsJson ? JsonFix : OtherFix)}" };

@@ -38,7 +38,8 @@ public sealed partial class NameTests
         "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
         "IQuerySqlGeneratorFactory", "SetLocking", "PooledDbContextFactory", "FromSql", "GetDbConnection",
         "IRelationalConnectionDiagnosticsLogger", "Npgsql.EntityFrameworkCore.PostgreSQL", "UseNpgsql",
-        "FirstOrDefault", "OrderBy",
+        "FirstOrDefault", "OrderBy", "MySql.EntityFrameworkCore", "UseMySQL", "BeginTransaction", "IsConstrained",
+        "ExcludeForeignKeyFromMigrations",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
         // The environment's proxy settings

@@ -94,6 +94,8 @@ public sealed partial class EqualCopyTests
         ["list in a union"] = Case<Choice>(new List<int> { 1 }),
         ["entities in a union"] = Case<Either<List<Product>>>(new List<Product> { new() { Id = 1 } }),
         ["ignored entity in a union"] = Case<Either<Ignored<Product>>>(new Ignored<Product> { Value = new() }),
+        ["union with a classifier"] = Case<Classified>(new Address("Elm")),
+        ["case of a polymorphic closed class"] = Case<Delivery>(new Parcel(7)),
         ["read-only set"] = Case<IReadOnlySet<int>>(new HashSet<int> { 1 }),
     };
 
@@ -373,6 +375,14 @@ public sealed partial class EqualCopyTests
 
         public override string ToString() => $"{_secret}";
     }
+
+    [JsonUnion(TypeClassifier = typeof(JsonUnionTypeStructuralClassifier))]
+    private union Classified(Address, Country);
+
+    [JsonPolymorphic(InferClosedTypePolymorphism = true)]
+    private closed record Delivery;
+
+    private sealed record Parcel(int Grams) : Delivery;
 
     private closed record Payment;
 
