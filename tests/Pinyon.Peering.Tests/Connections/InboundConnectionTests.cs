@@ -127,6 +127,7 @@ public sealed class InboundConnectionTests : IAsyncLifetime
         (FrameHeader frame, byte[] words) = await _client.ReadAsync();
         (frame.Type, words[0]).ShouldBe((FrameType.Rejection, (byte)RejectionCode.Failed));
         Encoding.UTF8.GetString(words).ShouldEndWith("The owner was paused.");
+        await Wait.UntilAsync(() => _host.Warnings.Any(line => line.Contains("The owner was paused.")));
         _host.Warnings.ShouldHaveSingleItem().ShouldNotContain(nameof(CacheException));
     }
 
