@@ -52,15 +52,14 @@ internal sealed class PeerIdentity : IDisposable
     private static byte[] ReadFile(string path)
     {
         using FileStream file = File.OpenRead(path);
-        using var content = new MemoryStream();
-        byte[] buffer = new byte[16 << 10];
-        while (content.Length <= MaxFileBytes && file.Read(buffer) is > 0 and var count)
+        var content = new ByteWriter();
+        while (content.WrittenCount <= MaxFileBytes && file.Read(content.GetSpan()) is > 0 and var count)
         {
-            content.Write(buffer, 0, count);
+            content.Advance(count);
         }
 
-        return content.Length <= MaxFileBytes
-            ? content.ToArray()
+        return content.WrittenCount <= MaxFileBytes
+            ? ByteArrays.Copy(content.WrittenSpan)
             : throw new InvalidDataException($"{path} is longer than {MaxFileBytes} bytes");
     }
 

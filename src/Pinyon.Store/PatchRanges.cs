@@ -79,8 +79,8 @@ internal ref struct PatchRanges
     /// <summary>Returns a copy of the ranges in encoded form.</summary>
     public readonly ReadOnlyMemory<byte> Encode()
     {
-        if (_onlyBytes.IsEmpty) return _encoded.ToArray();
-        var output = new ArrayBufferWriter<byte>(EncodedLength);
+        if (_onlyBytes.IsEmpty) return ByteArrays.Copy(_encoded);
+        var output = new ByteWriter(EncodedLength);
         Write(output, _onlyOffset, _onlyBytes);
         return output.WrittenMemory;
     }

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace Pinyon.Store;
 
 /// <summary>
@@ -9,7 +7,7 @@ internal sealed class ValuePatch
 {
     private const int MaxRetainedBytes = 64 * 1024;
 
-    private ArrayBufferWriter<byte> _ranges = new();
+    private ByteWriter _ranges = new();
 
     /// <summary>The length of the changed value.</summary>
     public int Length { get; private set; }
@@ -24,7 +22,7 @@ internal sealed class ValuePatch
         ArgumentOutOfRangeException.ThrowIfNegative(length);
         Length = length;
         if (_ranges.Capacity > MaxRetainedBytes) _ranges = new();
-        _ranges.ResetWrittenCount();
+        _ranges.Truncate(0);
     }
 
     /// <summary>Allocates the memory for further ranges with a total length of <paramref name="bytes"/>.</summary>

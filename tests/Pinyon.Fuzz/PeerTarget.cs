@@ -60,7 +60,7 @@ internal sealed class PeerTarget : IFuzzTarget
         yield return Seed(Kind.StreamedRequest, RandomMessages.BytesOf(set)[..^StreamedLength]);
         foreach (PeerOperation operation in RandomMessages.Operations.Where(SharedFrame.Supports))
         {
-            var frame = new ArrayBufferWriter<byte>();
+            var frame = new ByteWriter();
             PeerProcedure? call = operation.IsProcedure() ? new("resp2", [default]) : null;
             for (int i = 0; i < 3; i++) SharedFrame.Write("key"u8, value.AsSpan(0, i), i, call, i != 1, frame);
             PeerItem[] items = [new(default, frame.WrittenMemory) { Procedure = call }];

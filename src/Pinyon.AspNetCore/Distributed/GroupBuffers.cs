@@ -56,10 +56,10 @@ internal static class GroupBuffers
         else
         {
             int length = checked((int)bytes.Length);
-            byte[] joined = BytePool.Shared.Rent(length);
+            byte[] joined = ByteArrays.Rent(length);
             bytes.CopyTo(joined);
             await SetAsync(joined.AsMemory(0, length));
-            BytePool.Shared.Return(joined);
+            ByteArrays.Return(joined);
         }
 
         ValueTask SetAsync(ReadOnlyMemory<byte> all) => startVersion is { } version

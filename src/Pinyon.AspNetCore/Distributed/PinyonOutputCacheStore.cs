@@ -83,7 +83,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
 
     private static ReadOnlySequence<byte> Prepend(TableReads reads, in ReadOnlySequence<byte> response)
     {
-        var buffer = new ArrayBufferWriter<byte>(checked(reads.Length + (int)response.Length));
+        var buffer = new ByteWriter(checked(reads.Length + (int)response.Length));
         reads.Write(buffer);
         foreach (ReadOnlyMemory<byte> segment in response) buffer.Write(segment.Span);
         return new ReadOnlySequence<byte>(buffer.WrittenMemory);

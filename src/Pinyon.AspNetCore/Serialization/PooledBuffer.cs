@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>A growable buffer in an array of <see cref="BytePool"/>.</summary>
+/// <summary>A growable buffer in an array rented from <see cref="ByteArrays"/>.</summary>
 /// <remarks>
 /// Dispose the buffer only when nothing can read its bytes any more. A buffer that is never disposed is collected.
 /// </remarks>
@@ -10,7 +10,7 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
 {
     private const int MinCapacity = 512;
 
-    private byte[]? _array = BytePool.Shared.Rent(MinCapacity);
+    private byte[]? _array = ByteArrays.Rent(MinCapacity);
 
     public int WrittenCount { get; private set; }
 
@@ -33,7 +33,7 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
 
     public void Dispose()
     {
-        if (_array is not null) BytePool.Shared.Return(_array);
+        if (_array is not null) ByteArrays.Return(_array);
         _array = null;
     }
 
@@ -43,9 +43,9 @@ internal sealed class PooledBuffer : IBufferWriter<byte>, IDisposable
         int needed = checked(WrittenCount + Math.Max(sizeHint, 1));
         if (needed <= current.Length) return current;
 
-        _array = BytePool.Shared.Rent(Math.Max(needed, (int)Math.Min(2L * current.Length, Array.MaxLength)));
+        _array = ByteArrays.Rent(Math.Max(needed, (int)Math.Min(2L * current.Length, Array.MaxLength)));
         current.AsSpan(0, WrittenCount).CopyTo(_array);
-        BytePool.Shared.Return(current);
+        ByteArrays.Return(current);
         return _array;
     }
 }

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Pinyon.Messages;
 
@@ -116,6 +117,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
         return FrameReadStatus.Complete;
     }
 
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "The length of a hello fits in 16 bits.")]
     public byte[] ToBytes()
     {
         var stream = new MemoryStream();

@@ -59,14 +59,14 @@ internal sealed class OutgoingTransfer
 
     public static OutgoingTransfer Create(PeerRequest request)
     {
-        var metadata = new ArrayBufferWriter<byte>();
+        var metadata = new ByteWriter();
         RequestCodec.Write(request, metadata, includesValues: false);
         return new(metadata.WrittenMemory, request.Items.Select(static item => item.Value), request.Items[0].Stream);
     }
 
     public static OutgoingTransfer Create(PeerReply reply)
     {
-        var metadata = new ArrayBufferWriter<byte>();
+        var metadata = new ByteWriter();
         ReplyCodec.Write(reply, metadata, includesValues: false);
         return new(metadata.WrittenMemory, reply.Results.Select(static each => each.Value), reply.Results[0].Stream);
     }

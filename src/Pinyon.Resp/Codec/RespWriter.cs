@@ -45,7 +45,7 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Mem
     /// <inheritdoc cref="Clear"/>
     public void Dispose() => Clear();
 
-    public byte[] ToArray() => WrittenSpan.ToArray();
+    public byte[] ToArray() => ByteArrays.Copy(WrittenSpan);
 
     /// <summary>Returns the written bytes, without copying a large buffer, and clears the writer.</summary>
     public ReadOnlyMemory<byte> Detach()

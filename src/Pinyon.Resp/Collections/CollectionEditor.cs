@@ -408,7 +408,7 @@ internal sealed class CollectionEditor : IDisposable
 
     private byte[] CopyNewValue()
     {
-        byte[] value = new byte[_header.End];
+        byte[] value = ByteArrays.Copy([], _header.End);
         MemoryMarshal.Write(value, _header);
         foreach (TreeNode node in _changed) node.Bytes.CopyTo(value.AsSpan(node.StoredOffset));
         return value;

@@ -68,7 +68,7 @@ internal readonly struct HashCollection(CollectionEditor editor, long now = 0) :
     {
         if (!TryGet(field, out ReadOnlySpan<byte> value)) return false;
         Heap.Add(value.Length);
-        Set(field, value.ToArray(), expiresAt);
+        Set(field, ByteArrays.Copy(value), expiresAt);
         Heap.Add(-value.Length);
         return true;
     }

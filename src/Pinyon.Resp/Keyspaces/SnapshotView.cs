@@ -111,7 +111,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
     public EntryAttributes CreateAttributes() => _defaults;
 
     public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes) =>
-        Store(Find(key), value == _lastRead.Span ? _lastRead : value.ToArray(), attributes);
+        Store(Find(key), value == _lastRead.Span ? _lastRead : ByteArrays.Copy(value), attributes);
 
     public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
     {
@@ -119,8 +119,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
         long length = Math.Max(snapshot.Value.Length, offset + bytes.Length);
         if (length > MaxResultLength) return WriteStatus.TooLarge;
 
-        byte[] value = new byte[length];
-        snapshot.Value.CopyTo(value);
+        byte[] value = ByteArrays.Copy(snapshot.Value.Span, (int)length);
         bytes.CopyTo(value.AsSpan((int)offset));
         return Store(snapshot, value, snapshot.Entry?.Attributes ?? _defaults);
     }
@@ -131,8 +130,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
         if (snapshot.Entry is not { } entry || entry.Version != version) return WriteStatus.NotFound;
         if (patch.Length > MaxResultLength) return WriteStatus.TooLarge;
 
-        byte[] value = new byte[patch.Length];
-        snapshot.Value[..Math.Min(snapshot.Value.Length, patch.Length)].CopyTo(value);
+        byte[] value = ByteArrays.Copy(snapshot.Value.Span, patch.Length);
         patch.ApplyTo(value);
         return Store(snapshot, value, entry.Attributes);
     }

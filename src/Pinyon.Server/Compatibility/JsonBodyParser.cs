@@ -60,7 +60,7 @@ internal static class JsonBodyParser
             return true;
         }
 
-        var unescaped = new byte[reader.ValueSpan.Length];
+        byte[] unescaped = ByteArrays.Allocate(reader.ValueSpan.Length);
         try
         {
             text = unescaped.AsMemory(0, reader.CopyString(unescaped));

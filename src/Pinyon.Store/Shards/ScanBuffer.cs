@@ -83,7 +83,7 @@ internal sealed class ScanBuffer
     public bool TryCopyStart(
         scoped EntryKey key, long now, int maxBytes, out ReadOnlySpan<byte> start, out EntryInfo info)
     {
-        if (_value.Length < maxBytes) _value = GC.AllocateUninitializedArray<byte>(maxBytes);
+        if (_value.Length < maxBytes) _value = ByteArrays.Allocate(maxBytes);
         bool isCopied = _shard!.TryCopyStart(key, now, _value.AsSpan(0, maxBytes), out info);
         start = isCopied ? _value.AsSpan(0, (int)Math.Min(info.Length, maxBytes)) : [];
         return isCopied;
@@ -98,7 +98,8 @@ internal sealed class ScanBuffer
 
     private Span<byte> GetKeyBuffer(int length)
     {
-        if (_keys.Length - _keyBytes < length) Array.Resize(ref _keys, Math.Max(2 * _keys.Length, _keyBytes + length));
+        int needed = _keyBytes + length;
+        if (_keys.Length < needed) _keys = ByteArrays.Copy(_keys, Math.Max(2 * _keys.Length, needed));
         return _keys.AsSpan(_keyBytes, length);
     }
 }

@@ -266,7 +266,7 @@ internal sealed class InProcessPeer(
 
     private ReadOnlyMemory<byte> PassThroughCodec<T>(T value, Action<T, IBufferWriter<byte>> write)
     {
-        var message = new ArrayBufferWriter<byte>();
+        var message = new ByteWriter();
         write(value, message);
         return message.WrittenCount <= transport.MaxMessageBytes
             ? message.WrittenMemory

@@ -186,7 +186,7 @@ internal sealed record MessageKind(
         yield return new(PeerOperation.Replicate, "g", header, [item with { State = state }]);
         yield return new(PeerOperation.Get, "g", header, [item with { ReadOptions = new(Start: ^1) }]);
 
-        var frame = new ArrayBufferWriter<byte>();
+        var frame = new ByteWriter();
         SharedFrame.Write("a"u8, "b"u8, timeToLive: 1, detail: null, startsBatch: true, frame);
         PeerItem[] shared = [new(Key: default, frame.WrittenMemory)];
         yield return new(PeerOperation.Set, "g", header with { IsSharedFrame = true }, shared);

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.FrontEnds;
 using Pinyon.NearCaching;
 
@@ -37,7 +36,7 @@ internal sealed record EntryMarker(PayloadHeader Header, ulong Version, long Rem
     public static CacheValue CreateValue(uint typeId, in EntryLifetime lifetime)
     {
         var reloadInfo = new EntryReloadInfo(lifetime.ReloadInfo?.FailSafePeriod ?? 0, RefreshPeriod: 0, lifetime.Tags);
-        var buffer = new ArrayBufferWriter<byte>();
+        var buffer = new ByteWriter();
         new PayloadHeader { TypeId = typeId, ReloadInfo = reloadInfo, IsMarker = true }.Write(buffer);
         var timeToLive = TimeSpan.FromMilliseconds(lifetime.TimeToLive);
         return new CacheValue(buffer.WrittenMemory, flags: 0, timeToLive) { Tags = lifetime.Tags };

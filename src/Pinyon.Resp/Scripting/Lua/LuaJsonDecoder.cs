@@ -78,7 +78,7 @@ internal static class LuaJsonDecoder
     // The reader has validated the escape sequences, but could unescape only a string that is valid UTF-8.
     private static void PushUnescaped(nint thread, ReadOnlySpan<byte> text)
     {
-        byte[] buffer = BytePool.Shared.Rent(text.Length);
+        byte[] buffer = ByteArrays.Rent(text.Length);
         int length = 0;
         while (text.IndexOf((byte)'\\') is >= 0 and int plain)
         {
@@ -89,7 +89,7 @@ internal static class LuaJsonDecoder
 
         text.CopyTo(buffer.AsSpan(length));
         PushBytes(thread, buffer.AsSpan(0, length + text.Length));
-        BytePool.Shared.Return(buffer);
+        ByteArrays.Return(buffer);
     }
 
     private static Rune TakeEscape(ref ReadOnlySpan<byte> text)

@@ -18,7 +18,7 @@ internal sealed class LuaJsonEncoder(nint thread, LuaJsonLimits limits, bool all
     private static readonly SearchValues<byte> Escaped =
         SearchValues.Create([.. Enumerable.Range(0, 32).Select(static code => (byte)code), .. "\"\\/\x7f"u8]);
 
-    private readonly ArrayBufferWriter<byte> _output = new();
+    private readonly ByteWriter _output = new();
 
     /// <summary>Pushes the JSON text of the first argument. The third argument allows NaN and infinity.</summary>
     /// <exception cref="LuaJsonException">The value has no JSON form, or exceeds a limit.</exception>

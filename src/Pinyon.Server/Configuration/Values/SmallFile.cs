@@ -58,12 +58,11 @@ internal static class SmallFile
     {
         // Read in chunks until the end or the size limit, instead of trusting the file's length. A device has no
         // length, and a file may grow while it is read.
-        using var content = new MemoryStream();
-        byte[] chunk = new byte[ChunkBytes];
+        var content = new ByteWriter(ChunkBytes);
         int count;
-        while (content.Length <= MaxBytes && (count = file.Read(chunk)) > 0) content.Write(chunk, 0, count);
-        return content.Length <= MaxBytes
-            ? Parsed<byte[]>.Valid(content.ToArray())
+        while (content.WrittenCount <= MaxBytes && (count = file.Read(content.GetSpan())) > 0) content.Advance(count);
+        return content.WrittenCount <= MaxBytes
+            ? Parsed<byte[]>.Valid(ByteArrays.Copy(content.WrittenSpan))
             : Invalid($"exceeds {Quantity.FormatSize(MaxBytes)}");
     }
 

@@ -23,11 +23,11 @@ internal static class JsonStringEncoder
         ThrowIfBinary(text);
         if (!text.ContainsAny(BytesToEscape)) return [(byte)'"', .. text, (byte)'"'];
 
-        var quoted = new ArrayBufferWriter<byte>(text.Length + 16);
+        var quoted = new ByteWriter(text.Length + 16);
         quoted.Write("\""u8);
         Escape(text, quoted);
         quoted.Write("\""u8);
-        return quoted.WrittenSpan.ToArray();
+        return ByteArrays.Copy(quoted.WrittenSpan);
     }
 
     /// <summary>Refuses a value that is not UTF-8, because no JSON string has the same bytes.</summary>

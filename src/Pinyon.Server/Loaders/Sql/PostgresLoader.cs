@@ -57,7 +57,7 @@ internal sealed class PostgresLoader : SqlLoader
         await using Stream value = await reader.GetStreamAsync(0, cancellationToken);
         if ((isBinary ? (value.Length - 2) / 2 : value.Length) > Source.MaxBytes) return TooLarge;
 
-        byte[] text = new byte[value.Length];
+        byte[] text = ByteArrays.Allocate((int)value.Length);
         await value.ReadExactlyAsync(text, cancellationToken);
         if (!isBinary) return LoadResult.Found(text);
         return text.AsSpan().StartsWith("\\x"u8)

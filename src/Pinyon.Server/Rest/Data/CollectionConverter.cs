@@ -47,7 +47,7 @@ internal sealed class CollectionConverter(
         if (entry.Type is EntryType.String || !entry.HasValue) return entry;
 
         var exporter = new CollectionExporter(entry.Type, entry.Value);
-        var sequence = new ArrayBufferWriter<byte>(exporter.Length);
+        var sequence = new ByteWriter(exporter.Length);
         foreach (ReadOnlyMemory<byte> part in exporter.GetParts()) sequence.Write(part.Span);
         return entry with { Value = sequence.WrittenMemory, Length = exporter.Length };
     }
@@ -58,7 +58,7 @@ internal sealed class CollectionConverter(
         if (value.Length > budget.MaxBytes) throw TooLarge(budget.MaxBytes);
 
         using BatchReservation memory = await batches.ReserveAsync(keys: 0, value.Length, context.RequestAborted);
-        byte[] stored = new byte[value.Length];
+        byte[] stored = ByteArrays.Allocate((int)value.Length);
         await value.ReadExactlyAsync(stored, context.RequestAborted);
         await value.DisposeAsync();
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -18,6 +19,7 @@ internal static class OpenApiGenerator
     private const string BearerScheme = "bearer";
 
     /// <summary>Returns the document as JSON, in OpenAPI 3.0, which more client generators support than 3.1.</summary>
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "The document is written once, and needs a stream.")]
     public static async Task<byte[]> GenerateAsync(IEnumerable<IRestEndpoints> parts, IHostEnvironment environment)
     {
         RestOperation[] operations = [.. parts.SelectMany(part => part.Operations)];

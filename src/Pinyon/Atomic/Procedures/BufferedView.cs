@@ -287,7 +287,7 @@ internal sealed class BufferedView(MemoryBudget? budget, Func<long, bool>? tryRe
     private Span<byte> GetReadBuffer(int length)
     {
         const int MaxRetainedLength = 8 << 10;
-        if (length > MaxRetainedLength) return new byte[length];
+        if (length > MaxRetainedLength) return ByteArrays.Allocate(length);
         if (length > _readBuffer.Length) _readBuffer = new byte[length];
         return _readBuffer.AsSpan(0, length);
     }

@@ -141,7 +141,7 @@ internal sealed class BufferedWrite(CacheKey key, EntryMetadata? stored, Action<
     private void Reallocate(int capacity)
     {
         reserve(capacity - (_value?.Length ?? 0));
-        Array.Resize(ref _value, capacity);
+        _value = ByteArrays.Copy(_value, capacity);
     }
 
     private byte[]? GetOrLoadBlock(IProcedureView store, int index)

@@ -38,7 +38,7 @@ internal static class SnapshotCodec
     /// <param name="valuesOfChangesOnly">Whether to omit the values that the owner already has.</param>
     public static ReadOnlyMemory<byte> Encode(KeySnapshot[] snapshots, UnixClock clock, bool valuesOfChangesOnly)
     {
-        var output = new ArrayBufferWriter<byte>();
+        var output = new ByteWriter();
         long now = clock.EntryTime;
         foreach (KeySnapshot snapshot in snapshots)
         {
@@ -143,13 +143,13 @@ internal static class SnapshotCodec
 
     private static byte ToByte(bool value) => value ? (byte)1 : (byte)0;
 
-    private static void WriteNumber(ArrayBufferWriter<byte> output, long number, int size = sizeof(long))
+    private static void WriteNumber(ByteWriter output, long number, int size = sizeof(long))
     {
         BinaryPrimitives.WriteInt64LittleEndian(output.GetSpan(sizeof(long)), number);
         output.Advance(size);
     }
 
-    private static void WriteBytes(ArrayBufferWriter<byte> output, ReadOnlySpan<byte> bytes)
+    private static void WriteBytes(ByteWriter output, ReadOnlySpan<byte> bytes)
     {
         WriteNumber(output, bytes.Length, sizeof(int));
         // Reserve room for the next fields too. Otherwise they would double the buffer after a large value.

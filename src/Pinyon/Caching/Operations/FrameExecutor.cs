@@ -21,9 +21,9 @@ internal sealed class FrameExecutor(
     private const int MaxValueBytes = 56 << 10;
 
     [ThreadStatic]
-    private static ArrayBufferWriter<byte>? _spareValues;
+    private static ByteWriter? _spareValues;
 
-    private readonly ArrayBufferWriter<byte> _values = _spareValues ?? new();
+    private readonly ByteWriter _values = _spareValues ?? new();
     private readonly List<(int Position, List<PeerItem> Items)> _detached = [];
     private WriteSequence? _sequence;
     private int _count;
@@ -75,7 +75,7 @@ internal sealed class FrameExecutor(
     private byte[] ExecuteItems()
     {
         _spareValues = null;
-        _values.ResetWrittenCount();
+        _values.Truncate(0);
         Span<ulong> hashes = stackalloc ulong[SharedFrame.MaxItems];
         var frame = new SharedFrame(request.Items[0].Value);
         for (SharedFrame ahead = frame; ahead.MoveNext();) hashes[_count++] = new EntryKey(ahead.Key).Hash;

@@ -132,7 +132,7 @@ internal sealed class ReplicaPatcher(
     private static PatchRanges Concatenate(ReadOnlySpan<PeerPatch> patches)
     {
         if (patches is [var only]) return new PatchRanges(only.Ranges.Span);
-        var ranges = new ArrayBufferWriter<byte>();
+        var ranges = new ByteWriter();
         foreach (PeerPatch patch in patches) ranges.Write(patch.Ranges.Span);
         return new PatchRanges(ranges.WrittenSpan);
     }

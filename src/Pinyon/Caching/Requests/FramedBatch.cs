@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Views;
 
@@ -39,7 +38,7 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
     }
 
     /// <summary>Appends the items to a frame that has <paramref name="start"/> items so far.</summary>
-    public void WriteTo(ArrayBufferWriter<byte> frame, int start)
+    public void WriteTo(ByteWriter frame, int start)
     {
         Start = start;
         for (int i = 0, position = _first; i < Count; i++)

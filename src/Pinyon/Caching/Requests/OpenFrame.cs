@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Operations;
 
@@ -14,11 +13,11 @@ internal sealed class OpenFrame : IFrameSender
     private static readonly TimeSpan MaxDeadlineSpread = TimeSpan.FromMilliseconds(10);
 
     [ThreadStatic]
-    private static Stack<ArrayBufferWriter<byte>>? _spareBuffers;
+    private static Stack<ByteWriter>? _spareBuffers;
 
     private readonly RequestRouter _router;
     private readonly List<FramedBatch> _batches = [];
-    private readonly ArrayBufferWriter<byte> _bytes = _spareBuffers is { Count: > 0 } spare ? spare.Pop() : new();
+    private readonly ByteWriter _bytes = _spareBuffers is { Count: > 0 } spare ? spare.Pop() : new();
 
     /// <summary>The frame as a request with one item.</summary>
     private readonly RoutedRequest _call;
@@ -53,8 +52,7 @@ internal sealed class OpenFrame : IFrameSender
         }
         catch
         {
-            _bytes.ResetWrittenCount();
-            _bytes.Advance(length);
+            _bytes.Truncate(length);
             throw;
         }
 
@@ -102,8 +100,8 @@ internal sealed class OpenFrame : IFrameSender
     {
         Invariant.Assert(!IsSent, "A frame is sent once, because its buffer then belongs to another frame.");
         PeerProcedure? procedure = _batches[0].Call.ProcedureName is { } name ? new(name, [default]) : null;
-        _call.Items[0] = new PeerItem(Key: default, _bytes.WrittenSpan.ToArray()) { Procedure = procedure };
-        _bytes.ResetWrittenCount();
+        _call.Items[0] = new PeerItem(Key: default, ByteArrays.Copy(_bytes.WrittenSpan)) { Procedure = procedure };
+        _bytes.Truncate(0);
         if ((_spareBuffers ??= []).Count < MaxSpareBuffers) _spareBuffers.Push(_bytes);
     }
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Runtime.InteropServices;
 using Pinyon.Values;
 
@@ -39,7 +38,7 @@ internal ref struct SharedFrame(ReadOnlyMemory<byte> frame)
     /// <summary>Appends an item to a frame. Its detail is a procedure, the limit of a read, or null.</summary>
     public static void Write(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, PeerDetail? detail, bool startsBatch,
-        ArrayBufferWriter<byte> frame)
+        ByteWriter frame)
     {
         var call = detail as PeerProcedure;
         int length = FrameItem.Size + key.Length + value.Length;

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Values;
@@ -266,6 +267,7 @@ internal sealed class SlotTable
     // Hashes the algorithm version (1 byte) and then, for each member in name order, the name's length (4 bytes), the
     // name in UTF-8 and the weight (4 bytes). If the zones affect placement, each member's zone follows, as the index
     // of that zone's first member (4 bytes).
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "The stream holds only the names of the members.")]
     private static ulong ComputeChecksum(MembershipSnapshot members, ZoneMap zones)
     {
         using var buffer = new MemoryStream();

@@ -1,8 +1,10 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 
 namespace Pinyon.Membership.Gossip.Messages;
 
 /// <summary>Encodes and decodes the wire format of a <see cref="GossipMessage"/>.</summary>
+[SuppressMessage("ApiDesign", "RS0030", Justification = "A message has at most 64 KB.")]
 internal static class GossipCodec
 {
     // A message is a header block followed by rumor blocks until the message ends. Field sizes are in parentheses:

@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Pinyon.Primitives;
+namespace Pinyon.Store.Checks;
 
 /// <summary>
 /// A pool of large arrays that retains no memory: it reuses a returned array only until the garbage collector frees it.

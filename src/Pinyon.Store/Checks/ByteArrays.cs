@@ -1,7 +1,8 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 
-namespace Pinyon.Primitives;
+namespace Pinyon.Store.Checks;
 
 /// <summary>Allocates and pools the byte arrays whose length depends on a value or a message.</summary>
 /// <remarks>
@@ -9,6 +10,7 @@ namespace Pinyon.Primitives;
 /// keeps unused memory committed for small objects. Only an aggressive collection returns all of that memory at once,
 /// so a failed allocation is repeated after one.
 /// </remarks>
+[SuppressMessage("ApiDesign", "RS0030", Justification = "This class replaces the banned methods.")]
 internal static class ByteArrays
 {
     /// <summary>The longest array of the shared pool, which would retain too many longer arrays.</summary>
@@ -37,6 +39,21 @@ internal static class ByteArrays
     public static byte[] Allocate(int length) => length <= MaxMediumBytes
         ? GC.AllocateUninitializedArray<byte>(length)
         : AllocateWithRetry(static bytes => GC.AllocateUninitializedArray<byte>(bytes), length);
+
+    /// <summary>Returns a copy of <paramref name="bytes"/> that is truncated, or padded with zeros.</summary>
+    /// <inheritdoc cref="Allocate" path="/exception"/>
+    public static byte[] Copy(ReadOnlySpan<byte> bytes, int length)
+    {
+        byte[] copy = Allocate(length);
+        int copied = Math.Min(bytes.Length, length);
+        bytes[..copied].CopyTo(copy);
+        copy.AsSpan(copied).Clear();
+        return copy;
+    }
+
+    /// <summary>Returns a copy of <paramref name="bytes"/>.</summary>
+    /// <inheritdoc cref="Allocate" path="/exception"/>
+    public static byte[] Copy(ReadOnlySpan<byte> bytes) => Copy(bytes, bytes.Length);
 
     /// <summary>Returns an array of at least <paramref name="length"/> bytes, for <see cref="Return"/>.</summary>
     /// <inheritdoc cref="Allocate" path="/exception"/>
