@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # CONTRIBUTING.md#releases says when to change this.
-readonly revision=add38fa687a27d9280801f35bbf665da71e21a6c
+readonly revision=a80bdb98af96cd7735b46ed6a4236e7f63baedf7
 
 readonly folder=$PWD/artifacts/previous-release/$revision application=tests/Pinyon.UpgradeApp
 readonly record=$folder/built-application

@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests.Upgrades;
 /// <summary>Builds the previous release with tests/previous-release.sh, which names its revision.</summary>
 public sealed class PreviousRelease : IAsyncLifetime
 {
-    private const string Framework = "net10.0";
+    private const string Framework = "net11.0";
 
     internal Build Build { get; private set; } = null!;
 

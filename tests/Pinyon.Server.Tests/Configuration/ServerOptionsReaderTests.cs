@@ -314,6 +314,6 @@ public sealed class ServerOptionsReaderTests
         using var scene = new TestMachine();
 
         scene.Read("--version").Text.ShouldNotBeNull()
-            .ShouldMatch(@"^pinyon-server 0\.2\.0(\+[0-9a-f]{40})?, peer protocol 2 to 3\n$");
+            .ShouldMatch(@"^pinyon-server 0\.3\.0(\+[0-9a-f]{40})?, peer protocol 3 to 4\n$");
     }
 }
