@@ -221,39 +221,59 @@ public sealed class AccountingTests(PostgresServer postgres) : IClassFixture<Pos
         shop.Loads.ShouldBe(1);
     }
 
-    [Theory]
-    [InlineData("view in the model")]
-    [InlineData("view mapped as a table")]
-    [InlineData("Dapper")]
-    [InlineData("raw")]
-    public async Task A_query_of_unknown_tables_depends_on_the_tables_behind_it(string source)
+    [Fact]
+    public async Task A_view_that_is_mapped_as_a_table_depends_on_the_tables_behind_it()
     {
         await using Shop shop = await StartAsync(setup: """
             DROP TABLE "Coupons";
             CREATE VIEW "Coupons" AS SELECT 'a'::bpchar AS "Id", "Cents" FROM "Products" WHERE "Id" = 1
             """);
         await ReadAsync();
-        if (source.StartsWith("view", StringComparison.Ordinal))
-        {
-            await ExecuteAsync(_connection, """UPDATE "Brands" SET "Rank" = 1""");
-        }
-
+        await ExecuteAsync(_connection, """UPDATE "Brands" SET "Rank" = 1""");
         await AgeAsync(shop);
         (await ReadAsync(), shop.Loads).ShouldBe((0, 1));
 
         await using ShopContext writer = shop.Open();
-        if (source is "view mapped as a table") Workload.Changes["update by key"](writer, 1, 7);
-        else await ExecuteAsync(_connection, SetPrice);
+        Workload.Changes["update by key"](writer, 1, 7);
         _clock.Advance(TimeSpan.FromSeconds(5));
 
         (await ReadAsync()).ShouldBe(7);
 
+        Task<int> ReadAsync() => shop.ReadAsync("key", db => db.Coupons.Sum(coupon => coupon.Cents));
+    }
+
+    // Each result changes although no table does, so the counters cannot confirm it.
+    [Theory]
+    [InlineData("Dapper with a time parameter")]
+    [InlineData("raw SQL")]
+    [InlineData("view in the model")]
+    public async Task A_query_of_unknown_tables_lives_for_the_bound(string source)
+    {
+        await using Shop shop = await StartAsync(setup: """
+            CREATE SEQUENCE offers MINVALUE 0;
+            CREATE OR REPLACE VIEW "Prices" AS
+                SELECT "Id", pg_sequence_last_value('offers')::int AS "Cents" FROM "Products";
+            SELECT setval('offers', 0)
+            """);
+        DateTimeOffset opensAt = _clock.GetUtcNow().AddSeconds(1);
+        await ReadAsync();
+        await ExecuteAsync(_connection, "SELECT setval('offers', 3)");
+        _clock.Advance(TimeSpan.FromSeconds(14));
+        (await ReadAsync(), shop.Loads).ShouldBe((0, 1));
+
+        _clock.Advance(TimeSpan.FromSeconds(1));
+        await shop.ReadCountersAsync();
+
+        (await ReadAsync()).ShouldBe(3);
+        shop.Log.Count(line => line.Contains("tables are unknown") && line.Contains("MaxStaleness")).ShouldBe(1);
+
         Task<int> ReadAsync() => shop.ReadAsync("key", db => source switch
         {
             "view in the model" => db.Prices.Find(1)!.Cents,
-            "view mapped as a table" => db.Coupons.Sum(coupon => coupon.Cents),
-            "raw" => db.Database.SqlQuery<int>($"""SELECT "Cents" FROM "Products" """).AsEnumerable().Sum(),
-            _ => db.Database.GetDbConnection().ExecuteScalar<int>("""SELECT max("Cents") FROM "Products" """),
+            "raw SQL" => db.Database.SqlQuery<int>($"SELECT last_value::int FROM offers").AsEnumerable().Sum(),
+            _ => db.Database.GetDbConnection().ExecuteScalar<int>(
+                """SELECT count(*) FROM "Products" WHERE @now >= @opensAt""",
+                new { now = _clock.GetUtcNow(), opensAt }),
         });
     }
 

@@ -242,11 +242,11 @@ public sealed class ChangeLedgerTests
             }
         }
 
-        private IEnumerable<TableAccount> Tables => _ledger.Accounts.Where(account => account.Set.Name is not null);
+        private IEnumerable<TableAccount> Tables => _ledger.Accounts;
 
         private void Judge()
         {
-            Removals += _ledger.Judge(Now).Count(change => change.Account?.Set.Name is not null);
+            Removals += _ledger.Judge(Now).Count(change => change.Account is not null);
             var accounts = Tables.ToDictionary(account => account.Set.Key);
 
             // A session can publish a row ten seconds after its commit, which leaves five seconds of the bound.

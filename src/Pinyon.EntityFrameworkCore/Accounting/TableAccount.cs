@@ -15,7 +15,7 @@ internal sealed class TableAccount
     /// <summary>The readings since the latest confirmation, oldest first.</summary>
     private readonly List<Sample> _samples = [];
 
-    private readonly ulong? _name;
+    private readonly ulong _name;
     private CounterReading _baseline;
 
     /// <summary>
@@ -35,7 +35,7 @@ internal sealed class TableAccount
     {
         Id = id;
         Set = set;
-        _name = set.Name is null ? null : TableCatalog.HashName(set.Name);
+        _name = TableCatalog.HashName(set.Name);
         _baseline = reading;
         Counter = counter;
         StartAt(new Sample(reading, counter));
@@ -72,7 +72,7 @@ internal sealed class TableAccount
 
     public void AddRows(ulong transaction, in ReportedRows rows, long receivedAt)
     {
-        if (_name is not null && _name != rows.Name) return;
+        if (_name != rows.Name) return;
 
         if (!_baseline.After.Includes(transaction)) _commits.Add(new Commit(transaction, rows.Count, receivedAt));
         else if (receivedAt >= _baseline.StartedAt) _doubtfulRows += rows.Count;

@@ -6,9 +6,6 @@ namespace Pinyon.EntityFrameworkCore.Accounting;
 /// <remarks>Like a tag, a name is in lower case, and stands for the relations of all schemas.</remarks>
 internal sealed class TableCatalog
 {
-    /// <summary>The <see cref="TableSet.Key"/> of all tables.</summary>
-    public const string AnyTable = "*";
-
     private readonly Dictionary<uint, Relation> _relations;
     private readonly ILookup<string, Relation> _byName;
     private readonly Dictionary<uint, uint> _parents = [];
@@ -29,10 +26,6 @@ internal sealed class TableCatalog
 
         HasDeferrableTrigger = relations.Any(relation => relation.HasDeferrableTrigger);
         Sets = [.. _byName.SelectMany(CreateSets)];
-        if (relations.All(relation => relation.Kind is not RelationKind.Uncounted))
-        {
-            Sets = [.. Sets, new TableSet(AnyTable, Name: null, SelectCounted(relations))];
-        }
     }
 
     /// <summary>The sets of tables that can be accounted for.</summary>
@@ -44,11 +37,6 @@ internal sealed class TableCatalog
     public static string Normalize(string name) => name.ToLowerInvariant();
 
     public static ulong HashName(string name) => StableHash.OfName(Normalize(name));
-
-    /// <summary>Returns the <see cref="TableSet.Key"/> of the tables behind a view that the model knows.</summary>
-    public static string GetViewKey(string name) => AnyTable + Normalize(name);
-
-    public bool Contains(string name) => _byName.Contains(Normalize(name));
 
     /// <summary>Returns the name of a table's topmost parent, or of the table itself. Null if it is unknown.</summary>
     public string? FindRootName(uint table)
@@ -111,7 +99,6 @@ internal sealed class TableCatalog
             IsPlainTable = isPlain,
             CanBeFollowed = isPlain && sources.Count(each => !each.IsPartition) == 1,
         };
-        if (hasView) yield return new TableSet(GetViewKey(named.Key), Name: null, tables);
     }
 
     private IEnumerable<Relation> Find(IEnumerable<uint> ids) =>
@@ -126,14 +113,11 @@ internal sealed class TableCatalog
     }
 }
 
-/// <summary>The tables whose counters are added up for one kind of query.</summary>
+/// <summary>The tables whose counters are added up for the queries of one name.</summary>
 /// <param name="Key">Identifies the set within its database.</param>
-/// <param name="Name">
-/// The name in the queries' tags, so that only a removal under that name explains a row. Null if every removal reaches
-/// the queries, because they have the tag of any table.
-/// </param>
+/// <param name="Name">The name in the queries' tags. Only a removal under that name explains a row.</param>
 /// <param name="Tables">The object IDs of the tables.</param>
-internal sealed record TableSet(string Key, string? Name, uint[] Tables)
+internal sealed record TableSet(string Key, string Name, uint[] Tables)
 {
     /// <summary>Whether the name is no view or partition, and no policy of it reads another table.</summary>
     public bool IsPlainTable { get; init; }

@@ -14,10 +14,6 @@ internal readonly record struct DatabaseAddress(string Server, string Name)
 
     public static DatabaseAddress Of(DbConnection connection) => new(connection.DataSource, connection.Database);
 
-    /// <summary>Returns the address of a command from the tags of its trace, which omit the default port.</summary>
-    public static DatabaseAddress OfTrace(string? host, string? port, string name) =>
-        new($"{TcpPrefix}{host}:{port ?? "5432"}", name);
-
     /// <summary>Returns the end of a connection string that selects this server among several hosts.</summary>
     public string GetHostSettings()
     {

@@ -127,10 +127,10 @@ internal sealed class DatabaseMonitor
         _schedule.Wake();
     }
 
-    /// <summary>Records that a query has read a table without a stamp, or any table if the name is null.</summary>
-    public void OnUncounted(string? table)
+    /// <summary>Records that a query has read a table without a stamp.</summary>
+    public void OnUncounted(string table)
     {
-        lock (_lock) _uncountedTables.Add(table ?? TableCatalog.AnyTable);
+        lock (_lock) _uncountedTables.Add(table);
         Refresh();
     }
 
@@ -309,16 +309,16 @@ internal sealed class DatabaseMonitor
         _host.OnProgress();
     }
 
-    // The removal of a table includes the tag of any table. A view or partition has tags only if a model maps it.
+    // A view or partition has tags only if a model maps it as a table.
     private bool NeedsRemoval(UnexplainedChange change) => change.Account is not { } account
-        || (account.Set.Name is not null && (account.Set.IsPlainTable || account.IsUsed) && !IsFollowed(account));
+        || ((account.Set.IsPlainTable || account.IsUsed) && !IsFollowed(account));
 
     private void Remove(UnexplainedChange[] changes)
     {
         var removal = new ChangeSet(Address.Name);
         foreach (UnexplainedChange change in changes)
         {
-            if (change.Account is { } account) removal.AddUnknownRows(account.Set.Name!, ChangeNotices.Unexplained);
+            if (change.Account is { } account) removal.AddUnknownRows(account.Set.Name, ChangeNotices.Unexplained);
             else removal.AddUnknownTables(ChangeNotices.CatalogChange);
         }
 
@@ -334,7 +334,7 @@ internal sealed class DatabaseMonitor
             _uncountedTables.RemoveWhere(table => Positions?.FindTable(table) is not null);
             IEnumerable<string> changing = _ledger.Accounts
                 .Where(each => each.IsUsed && each.History.IsFrequent(Now) && !IsFollowed(each))
-                .Select(each => each.Set.Name ?? each.Set.Key);
+                .Select(each => each.Set.Name);
             return
             [
                 .. changing.Select(table => ShortLifeNotices.ForeignWrites with { Table = table }),

@@ -22,13 +22,6 @@ internal sealed record DatabasePositions(
     public ProbedTable? FindProbed(ITable table) => _probed.GetOrAdd(table, ProbedTable.TryCreate, this);
 
     /// <summary>Returns the stamp for a query that has the tags of a table, or null if there is none.</summary>
-    public TableStamp? FindTable(string name) => Find(TableCatalog.Normalize(name));
-
-    /// <summary>Returns the stamp for a query of a table or view that has the tag of any table, or null.</summary>
-    public TableStamp? FindSources(string name) =>
-        Find(TableCatalog.GetViewKey(name)) ?? FindTable(name) ?? (Catalog.Contains(name) ? FindAnyTable() : null);
-
-    public TableStamp? FindAnyTable() => Find(TableCatalog.AnyTable);
-
-    private TableStamp? Find(string key) => Stamps.TryGetValue(key, out TableStamp stamp) ? stamp : null;
+    public TableStamp? FindTable(string name) =>
+        Stamps.TryGetValue(TableCatalog.Normalize(name), out TableStamp stamp) ? stamp : null;
 }

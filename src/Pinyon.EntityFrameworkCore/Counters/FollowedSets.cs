@@ -1,4 +1,3 @@
-using Microsoft.EntityFrameworkCore.Migrations;
 using Pinyon.EntityFrameworkCore.Accounting;
 
 namespace Pinyon.EntityFrameworkCore.Counters;
@@ -15,12 +14,7 @@ internal sealed record FollowedSets(HashSet<string> Keys, long Until)
     {
         if (listened is null) return None;
 
-        TableSet[] named = Array.FindAll(catalog.Sets, set => set.CanBeFollowed && listened.Tables.Contains(set.Key));
-
-        // The history of migrations changes only together with the catalog, or with tables that are followed.
-        IEnumerable<uint> history = catalog.GetStorage(HistoryRepository.DefaultTableName);
-        HashSet<uint> tables = [.. named.SelectMany(set => set.Tables), .. history];
-        IEnumerable<TableSet> unnamed = catalog.Sets.Where(set => set.Name is null && tables.IsSupersetOf(set.Tables));
-        return new FollowedSets([.. named.Concat(unnamed).Select(set => set.Key)], listened.Until);
+        IEnumerable<TableSet> sets = catalog.Sets.Where(set => set.CanBeFollowed && listened.Tables.Contains(set.Key));
+        return new FollowedSets([.. sets.Select(set => set.Key)], listened.Until);
     }
 }

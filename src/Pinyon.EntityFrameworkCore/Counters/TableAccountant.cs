@@ -55,30 +55,25 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
     /// <summary>Returns the stamps of a query, which are empty if any of its tables has none.</summary>
     /// <param name="factory">The factory that has run the query.</param>
     /// <param name="address">The database.</param>
-    /// <param name="tables">The names of the query's tables and views, or null if it may read any table.</param>
-    /// <param name="hasTableTags">Whether the query has the tags of those tables, and not that of any table.</param>
-    public static TableStamp[] GetStamps(
-        EntryDependencies factory, DatabaseAddress address, IEnumerable<string>? tables, bool hasTableTags)
+    /// <param name="tables">The names of the query's tables.</param>
+    public static TableStamp[] GetStamps(EntryDependencies factory, DatabaseAddress address, IEnumerable<string> tables)
     {
         var known = factory.TablePositions as (DatabaseMonitor Monitor, DatabasePositions? Positions)[] ?? [];
         if (Array.Find(known, each => each.Monitor.Address == address) is not ({ } monitor, { } positions)) return [];
 
         List<TableStamp> stamps = [];
-        foreach (string? table in tables ?? (IEnumerable<string?>)[null])
+        foreach (string table in tables)
         {
-            TableStamp? stamp = table is null ? positions.FindAnyTable() : Find(table);
-            if (stamp is null)
+            if (positions.FindTable(table) is not { } stamp)
             {
                 monitor.OnUncounted(table);
                 return [];
             }
 
-            stamps.Add(stamp.Value);
+            stamps.Add(stamp);
         }
 
         return stamps.Count <= TableReads.MaxStamps ? [.. stamps] : [];
-
-        TableStamp? Find(string table) => hasTableTags ? positions.FindTable(table) : positions.FindSources(table);
     }
 
     /// <summary>Records that a command of a context has got an answer, which ends an outage of its database.</summary>

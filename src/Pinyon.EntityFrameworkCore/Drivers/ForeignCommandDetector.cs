@@ -5,7 +5,6 @@ using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Contexts;
-using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -32,8 +31,9 @@ internal static class ForeignCommandDetector
     private static readonly DependencyNotice Notice = new(
         NoticeEffect.DependsOnAllTables,
         "foreign_command",
-        "The factory sent a command through Dapper, ADO.NET or an unregistered context, so its tables are unknown. "
-        + "Use LINQ on a registered context, or set IgnoreDependencies and your own tags.");
+        "The factory sent a command through Dapper, ADO.NET or an unregistered context, so its tables are unknown, "
+        + "and its result lives for at most MaxStaleness. Use LINQ on a registered context, or set IgnoreDependencies "
+        + "and your own tags.");
 
     private static readonly Dependency OpenReader = Dependency.Unshareable(
         "open_reader", "The factory returned while a data reader was open. Dispose readers inside the factory.");
@@ -136,12 +136,7 @@ internal static class ForeignCommandDetector
 
         Dependency described =
             Describe(factory, database, Find("db.query.text", "db.statement"), hasTimeParameter: false);
-        var address = DatabaseAddress.OfTrace(
-            Find("server.address", "net.peer.name"), Find("server.port", "net.peer.port"), database ?? "");
-        TableStamp[] stamps = activity.Source.Name is "Npgsql"
-            ? TableAccountant.GetStamps(factory, address, tables: null, hasTableTags: false)
-            : [];
-        command.Read.Complete(described with { Reads = new TableReads(command.StartedAt, stamps) });
+        command.Read.Complete(described with { Reads = new TableReads(command.StartedAt, Stamps: []) });
 
         string? Find(string tag, string alternative) =>
             (activity.GetTagItem(tag) ?? activity.GetTagItem(alternative))?.ToString();

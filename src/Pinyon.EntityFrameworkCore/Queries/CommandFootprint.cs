@@ -13,9 +13,6 @@ internal sealed record CommandFootprint(IReadOnlyList<TableAccess>? Reads)
     /// <summary>The footprint of SQL that EF Core has not generated.</summary>
     public static CommandFootprint Unknown { get; } = new(Reads: null);
 
-    /// <summary>The names of all tables and views of a query whose only unknown sources are views, or null.</summary>
-    public string[]? Relations { get; init; }
-
     /// <summary>The target of an update or delete, or null if the statement has no known target.</summary>
     public TableAccess? Target { get; init; }
 

@@ -25,6 +25,13 @@ internal sealed class FactoryRead
         "The context replaces IQuerySqlGeneratorFactory, so the tables of its queries, ExecuteUpdate and ExecuteDelete "
         + "are unknown. Remove the replacement, or set IgnoreDependencies and your own tags.");
 
+    private static readonly DependencyNotice UnknownTables = new(
+        NoticeEffect.DependsOnAllTables,
+        "unknown_tables",
+        "The query uses raw SQL, a view, a keyless type or a function, or is precompiled or rewritten, so its tables "
+        + "are unknown, and its result lives for at most MaxStaleness. Query the tables with LINQ, or set "
+        + "IgnoreDependencies and your own tags.");
+
     private readonly EntryDependencies _factory;
     private readonly DbContext _context;
     private readonly string _generatedSql;
@@ -169,9 +176,14 @@ internal sealed class FactoryRead
     private TableStamp[] GetStamps(DbConnection connection)
     {
         if (_context.GetService<TableAccountant>().Use(connection) is not { } monitor) return [];
+        if (_footprint.Reads is { } reads)
+        {
+            return TableAccountant.GetStamps(_factory, monitor.Address, reads.Select(read => read.Table.Name));
+        }
 
-        IEnumerable<string>? tables = _footprint.Reads?.Select(read => read.Table.Name) ?? _footprint.Relations;
-        return TableAccountant.GetStamps(_factory, monitor.Address, tables, hasTableTags: _footprint.Reads is not null);
+        // Such a query can read a clock, a sequence or another database, whose changes no counter shows.
+        _factory.Add(Dependency.None with { Notice = UnknownTables });
+        return [];
     }
 
     // Examines the transaction and the clock, and returns the dependency that covers any result.

@@ -36,9 +36,6 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
     private readonly List<TableAccess> _reads = [];
 
-    /// <summary>The views and the tables without a key.</summary>
-    private readonly List<ITableBase> _views = [];
-
     /// <summary>The names of the seemingly built-in functions in the statement, and its literal fragments.</summary>
     private readonly HashSet<string> _terms = new(StringComparer.OrdinalIgnoreCase);
     private ILookup<string, Type>? _returnedTypes;
@@ -64,9 +61,6 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
             case TableExpression source when FindTable(source) is { } table: // In a source that is not known.
                 AddRead(AccessAllRows(table), source);
                 break;
-            case TableExpression view:
-                _views.Add(view.Table);
-                break;
             case SelectExpression select:
                 VisitSelect(select, _scope);
                 return node;
@@ -81,7 +75,7 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
                 break;
             case SetOperationBase or ValuesExpression or JoinExpressionBase:
                 break;
-            case TableExpressionBase or SqlFunctionExpression: // Raw SQL or a user-defined function.
+            case TableExpressionBase or SqlFunctionExpression: // A view, raw SQL or a user-defined function.
                 _readsUnknownTables = true;
                 break;
         }
@@ -150,12 +144,10 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
         _returnedTypes = ReturnedTypeFinder.Find(select);
         var unknown = CommandFootprint.Unknown with { ReturnedTypes = [.. _returnedTypes.SelectMany(types => types)] };
         Visit(select);
-        ITableBase[] relations = [.. _reads.Select(read => read.Table), .. _views];
-        if (_readsUnknownTables || relations.Length == 0) return unknown;
+        if (_readsUnknownTables || _reads.Count == 0) return unknown;
 
-        IModel model = relations[0].Model.Model;
+        IModel model = _reads[0].Table.Model.Model;
         if (model.GetDbFunctions().Any(MayBeCalled)) return unknown;
-        if (_views.Count > 0) return unknown with { Relations = Array.ConvertAll(relations, each => each.Name) };
 
         List<TableAccess> reads = _hasUnknownNode ? _reads.ConvertAll(Widen) : _reads;
         return unknown with { Reads = reads, IsOrdered = select.Orderings.Count > 0 };
