@@ -103,7 +103,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
         public void OnReply(PeerReply reply) => link?.OnReply(reply);
 
-        public void OnFailure(PeerException exception) => link?.OnFailure(exception);
+        public void OnFailure(PeerException exception, PeerRequest? request) => link?.OnFailure(exception, request);
     }
 
     private sealed class Frame(Peer peer, IFrameSender inner) : IFrameSender

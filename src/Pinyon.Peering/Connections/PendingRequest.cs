@@ -91,7 +91,7 @@ internal sealed class PendingRequest(PendingRequests owner, PeerRequest request)
             bool isCancelled = exception is OperationCanceledException && request.Operation.IsCancellable();
             if (!hasResponse) owner.OnAbandoned?.Invoke(Id, isCancelled);
             if (exception is null) owner.Observer?.OnReply(reply!);
-            if (exception is PeerException failure) owner.Observer?.OnFailure(failure);
+            if (exception is PeerException failure) owner.Observer?.OnFailure(failure, request);
         }
         catch (Exception error)
         {

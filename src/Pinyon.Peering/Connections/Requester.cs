@@ -268,7 +268,7 @@ internal sealed class Requester
 
     private ValueTask<PeerReply> FailImmediately(PeerRequest request, PeerException error)
     {
-        _pending.Observer?.OnFailure(error);
+        _pending.Observer?.OnFailure(error, request);
         return ValueTask.FromException<PeerReply>(PendingRequest.GetErrorForCaller(request, error));
     }
 

@@ -68,7 +68,7 @@ internal sealed class InProcessPeer(
         {
             _isOpen &= error.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut);
             if (error.Failure is PeerFailure.Unreachable) EndSession();
-            observer?.OnFailure(error);
+            observer?.OnFailure(error, request);
             throw;
         }
     }

@@ -293,7 +293,7 @@ public sealed class PeerConnectionVirtualTimeTests
             if (OfClient is not null) _events.Add("answered");
         }
 
-        void IPeerObserver.OnFailure(PeerException exception)
+        void IPeerObserver.OnFailure(PeerException exception, PeerRequest? request)
         {
         }
     }

@@ -6,7 +6,7 @@ namespace Pinyon.TestKit.Processes;
 internal sealed class ServerNode(string name, int httpPort, int peerPort, string address = "127.0.0.1")
     : IAsyncDisposable
 {
-    private RunningProcess? _process;
+    private RunningProcess[] _processes = [];
 
     /// <summary>The node's file descriptor limit, or null to inherit the limit of this process.</summary>
     public int? MaxDescriptors { get; init; }
@@ -43,9 +43,12 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     /// <summary>The node's entry in a static member list.</summary>
     public string Entry => $"{name}={Peer}";
 
-    public bool IsStarted => _process is not null;
+    public bool IsStarted => _processes.Length > 0;
 
-    public RunningProcess Process => _process ?? throw new InvalidOperationException("Not started.");
+    public RunningProcess Process => IsStarted ? _processes[^1] : throw new InvalidOperationException("Not started.");
+
+    /// <summary>The process of each start, in order.</summary>
+    public IReadOnlyList<RunningProcess> Processes => _processes;
 
     /// <summary>
     /// The command that starts a node: the program that the build copied next to the tests, or the one in
@@ -69,9 +72,9 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
         string[] own = ["--name", name, "--http", $"{httpPort}", "--peer-listen", Peer];
         string[] before = [.. Host?.Prefix ?? [], .. ControlGroup?.Prefix ?? [], .. limit, .. variables];
         IReadOnlyList<string> program = Platform is null ? Program : Emulator.GetCommand(Platform, "pinyon-server.dll");
-        _process = Run([.. before, .. program], [.. own, .. flags]);
-        if (Platform is not null) _process.WaitTimeout = Emulator.WaitTimeout;
-        await _process.LineAsync(WaitsUntilReady ? "is ready" : "Members: ", TestContext.Current.CancellationToken);
+        _processes = [.. _processes, Run([.. before, .. program], [.. own, .. flags])];
+        if (Platform is not null) Process.WaitTimeout = Emulator.WaitTimeout;
+        await Process.LineAsync(WaitsUntilReady ? "is ready" : "Members: ", TestContext.Current.CancellationToken);
     }
 
     private static RunningProcess Run(string[] command, IEnumerable<string> flags)
@@ -80,5 +83,5 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
         return RunningProcess.Start(words[0], words[1..]);
     }
 
-    public ValueTask DisposeAsync() => _process?.DisposeAsync() ?? ValueTask.CompletedTask;
+    public ValueTask DisposeAsync() => IsStarted ? Process.DisposeAsync() : ValueTask.CompletedTask;
 }

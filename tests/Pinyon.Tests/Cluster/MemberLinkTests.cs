@@ -143,6 +143,22 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
             _opened.Count.ShouldBe(2, "the lost ping's timeout must not mark the member as down again");
         });
 
+    // The log and the metrics read the counter on other threads, between the failure and the end of the ping.
+    [Fact]
+    public void A_failed_ping_does_not_count_as_a_failed_call_even_briefly()
+    {
+        NodeContext node = Links.NodeAt(_time);
+        Make(node);
+        var timeout = new PeerException(PeerFailure.TimedOut, "b did not answer in time");
+        var ping = PeerRequest.CreatePing(clock: 0);
+
+        _connection.OnFailure(timeout, ping);
+        node.Counters.PeerErrors.Value.ShouldBe(0);
+
+        _connection.OnFailure(timeout, ping with { Operation = PeerOperation.Get });
+        node.Counters.PeerErrors.Value.ShouldBe(1);
+    }
+
     [Fact]
     public void The_hello_carries_the_name_and_run_ID_and_clock_of_the_local_node()
     {

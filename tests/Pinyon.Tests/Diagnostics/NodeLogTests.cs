@@ -1,6 +1,7 @@
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Cluster;
+using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Diagnostics;
@@ -18,11 +19,11 @@ public sealed class NodeLogTests
         var log = new FakeLogCollector();
         await using var cluster = new TestCluster { LoggerFactory = log.CreateFactory() };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
-        PinyonNode node = cluster.Start("a", members);
-        CacheKey key = TestCluster.KeysOf(node, "b").First();
 
         VirtualTimeContext.Run(cluster.Time, TimeSpan.FromMinutes(1), async () =>
         {
+            PinyonNode node = cluster.Start("a", members);
+            CacheKey key = TestCluster.KeysOf(node, "b").First();
             await node.GetGroup("default").GetAsync(key, Token);
             await node.GetGroup("default").GetAsync(key, Token);
             cluster.Start("b", members);
@@ -89,18 +90,18 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public async Task An_unanswered_request_is_logged_once_within_two_seconds()
-    {
-        var log = new FakeLogCollector();
-        await using var cluster = new TestCluster { LoggerFactory = log.CreateFactory() };
-        PinyonNode node = cluster.Start("a", [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")]);
-        CacheKey key = TestCluster.KeysOf(node, "b").First();
-        await node.GetGroup("default").GetAsync(key, Token);
+    public void An_unanswered_request_is_logged_once_within_two_seconds() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.PassAsync(1_000);
+            await cluster.StopAsync('b');
 
-        for (int tick = 0; tick < 20; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
+            await cluster.GetAsync('a', ChangingCluster.KeyOf(("ab", 'b')));
+            await cluster.PassAsync(2_000);
 
-        log.Texts.Count(text => text.StartsWith($"{Unanswered}1. ", StringComparison.Ordinal)).ShouldBe(1);
-    }
+            cluster.Log.Texts.Where(text => text.StartsWith(Unanswered, StringComparison.Ordinal))
+                .ShouldHaveSingleItem().ShouldStartWith($"{Unanswered}1. ");
+        });
 
     [Fact]
     public async Task A_recurring_problem_is_logged_once_a_minute_with_a_count()

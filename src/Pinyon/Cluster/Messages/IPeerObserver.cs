@@ -53,5 +53,7 @@ internal interface IPeerObserver
     void OnReply(PeerReply reply);
 
     /// <summary>Called when a request to the member has failed without a valid reply.</summary>
-    void OnFailure(PeerException exception);
+    /// <param name="exception">The failure.</param>
+    /// <param name="request">The request, or null if only the stream of an earlier reply has failed.</param>
+    void OnFailure(PeerException exception, PeerRequest? request = null);
 }

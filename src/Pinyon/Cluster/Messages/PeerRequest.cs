@@ -59,6 +59,9 @@ internal sealed record PeerRequest(
         return isPostponed ? this with { Header = Header with { NotAfter = notAfter } } : this;
     }
 
+    /// <summary>Returns whether this request is a ping, as <see cref="CreatePing"/> describes it.</summary>
+    public bool IsPing() => Operation is PeerOperation.RenewReadLease && !Header.RequestsLease;
+
     /// <summary>Creates a ping: a request to renew a read lease that asks for no lease.</summary>
     /// <param name="clock">The sender's hybrid logical clock.</param>
     public static PeerRequest CreatePing(ulong clock) => new(

@@ -18,18 +18,8 @@ internal sealed class ClusterEventLogger(LocalNodeState localState, NodeContext 
             return;
         }
 
-        bool isFirstStart = reason.IsStarting && link.RunId == 0 && !node.IsClient;
-        if (isFirstStart || IsPartOfALeave(link, reason)) return;
-        string name = link.Member.Name;
-        string address = link.Member.ConnectAddress.ToString();
-        // Strip the member's name and address from the start of the error message, because the log line already
-        // contains them.
-        string prefix = $"{name} ({address}) ";
-        string description = reason.Message.StartsWith(prefix, StringComparison.Ordinal)
-            ? reason.Message[prefix.Length..]
-            : $"cannot be reached: {reason.Message}";
-        if (node.IsClient) NodeLog.ServerDown(node.Logger, name, address, description.TrimEnd('.'));
-        else NodeLog.LinkDown(node.Logger, name, address, description.TrimEnd('.'));
+        if (link.HasNotStarted(reason)) node.Tasks.RunWithoutContext(() => LogUnlessStartedAsync(link));
+        else LogDown(link, reason);
     }
 
     public void OnViewChanged(ClusterView before, ClusterView after)
@@ -44,6 +34,29 @@ internal sealed class ClusterEventLogger(LocalNodeState localState, NodeContext 
             GetOtherMembers(before).ExceptBy(GetOtherMembers(after).Select(NameOf), NameOf, StringComparer.Ordinal));
         if (joined.Length > 0) NodeLog.MembersJoined(node.Logger, after.Members.Length, after.RingChecksum, joined);
         if (left.Length > 0) NodeLog.MembersLeft(node.Logger, after.Members.Length, after.RingChecksum, left);
+    }
+
+    // The members of a list start one after another. A member that runs but cannot join logs the reason itself.
+    private async Task LogUnlessStartedAsync(MemberLink link)
+    {
+        await Task.Delay(StartupTolerance.Duration, node.TimeProvider, node.Tasks.Stopping);
+        bool hasNeverJoined = link is { State: LinkState.Down, RunId: 0, IsClosed: false };
+        if (hasNeverJoined && link.LastFailure is { IsStarting: false } reason) LogDown(link, reason);
+    }
+
+    private void LogDown(MemberLink link, PeerException reason)
+    {
+        if (IsPartOfALeave(link, reason)) return;
+        string name = link.Member.Name;
+        string address = link.Member.ConnectAddress.ToString();
+        // Strip the member's name and address from the start of the error message, because the log line already
+        // contains them.
+        string prefix = $"{name} ({address}) ";
+        string description = reason.Message.StartsWith(prefix, StringComparison.Ordinal)
+            ? reason.Message[prefix.Length..]
+            : $"cannot be reached: {reason.Message}";
+        if (node.IsClient) NodeLog.ServerDown(node.Logger, name, address, description.TrimEnd('.'));
+        else NodeLog.LinkDown(node.Logger, name, address, description.TrimEnd('.'));
     }
 
     // Connections close during a graceful leave. But a member that stops replying delays the leave or loses entries,

@@ -135,6 +135,9 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     public bool HasExited =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
+    /// <summary>The latest failure that has marked the member as down, or null.</summary>
+    public PeerException? LastFailure => Volatile.Read(ref _lastFailure);
+
     /// <summary>A sentence that says why the member and this node cannot understand each other, or null.</summary>
     public string? Incompatibility => Volatile.Read(ref _lastFailure) is { } failure && State is LinkState.Down
         && (failure.IsUndecodable || failure.InnerException is ForeignNodeException { IsIncompatible: true })
@@ -164,6 +167,10 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     public bool Matches(Member member) =>
         Member.Name == member.Name && Member.Address == member.Address && Member.RunId == member.RunId
         && Member.ForwardedAddress == member.ForwardedAddress;
+
+    /// <summary>Returns whether a failure shows only that a member has not made its first start yet.</summary>
+    public bool HasNotStarted(PeerException failure) => _status is null && !_node.IsClient
+        && failure is { IsStarting: true } or { IsConnectionRefused: true, InnerException: not ForeignNodeException };
 
     /// <inheritdoc cref="IPeer.Understands"/>
     public bool Understands(int version) => _peer.Understands(version);
@@ -301,9 +308,10 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
         else if (State is not LinkState.Open && !_hasUndecodableStatus) MarkOpen();
     }
 
-    void IPeerObserver.OnFailure(PeerException exception)
+    void IPeerObserver.OnFailure(PeerException exception, PeerRequest? request)
     {
-        CountFailedCalls(1);
+        bool isExpected = IsLeaving || _localState.IsLeaving || HasNotStarted(exception);
+        if (!isExpected && request?.IsPing() is not true) _node.Counters.PeerErrors.Add(1);
         if (IsInconclusive(exception)) StartProbe();
         else if (exception.Failure is PeerFailure.Unreachable) MarkDown(exception);
     }
@@ -341,9 +349,6 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
             }
             catch (PeerException exception)
             {
-                // Undo the error that OnFailure counted, because pings are not included in the call statistics.
-                CountFailedCalls(-1);
-
                 // Treat the member as reachable unless the ping could not be delivered or timed out. A timeout counts
                 // as a failure here, because a member answers pings immediately.
                 if (exception.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
@@ -507,12 +512,6 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     {
         var statusAge = TimeSpan.FromMilliseconds(_node.Time.Now - Volatile.Read(ref _statusAt));
         return State is LinkState.New && _status is not null && statusAge < LinkProber.PingTimeout;
-    }
-
-    // Counts failed calls, except while the member or this node is leaving, when failures are expected.
-    private void CountFailedCalls(int calls)
-    {
-        if (!IsLeaving && !_localState.IsLeaving) _node.Counters.PeerErrors.Add(calls);
     }
 
     private void MarkOpen()

@@ -547,7 +547,7 @@ internal sealed class TemporaryPeerObserver(LocalNodeState localState) : IPeerOb
     {
     }
 
-    public void OnFailure(PeerException exception)
+    public void OnFailure(PeerException exception, PeerRequest? request)
     {
     }
 }
