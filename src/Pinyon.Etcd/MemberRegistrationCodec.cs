@@ -91,7 +91,7 @@ internal sealed class MemberRegistration
     public int Protocol { get; set; } = ProtocolVersions.Current;
 
     /// <inheritdoc cref="Registration.Peers"/>
-    public string[]? Peers { get; set; }
+    public string[] Peers { get; set; } = [];
 }
 
 /// <summary>

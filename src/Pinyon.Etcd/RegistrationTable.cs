@@ -4,9 +4,9 @@ namespace Pinyon.Etcd;
 /// <param name="Member">The registered node.</param>
 /// <param name="Peers">
 /// The names that the node lists as its peers. An empty list connects the node with all other nodes that have an empty
-/// list. Null means that the node's version has no such list, and accepts every registered node.
+/// list.
 /// </param>
-internal sealed record Registration(Member Member, IReadOnlyList<string>? Peers);
+internal sealed record Registration(Member Member, IReadOnlyList<string> Peers);
 
 /// <summary>Holds the registrations under one cluster name, and selects those of this node's cluster.</summary>
 /// <remarks>
@@ -25,7 +25,7 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Member> _registered = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, IReadOnlyList<string>?> _lists =
+    private readonly Dictionary<string, IReadOnlyList<string>> _lists =
         new(StringComparer.Ordinal) { [self] = initialPeers };
 
     /// <summary>Returns the node that is registered under a name, whichever cluster it belongs to, or null.</summary>
@@ -65,15 +65,12 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
         lock (_lock)
         {
             foreach (string gone in _lists.Keys.Except(_registered.Keys).Except(live).ToList()) _lists.Remove(gone);
-            HashSet<string> connected = _lists.ContainsValue(null) ? [.. _lists.Keys] : FindConnectedNames();
+            HashSet<string> connected = FindConnectedNames();
             return _registered.Values.ToLookup(member => connected.Contains(member.Name));
         }
     }
 
-    /// <summary>
-    /// Returns the names of the running nodes that lists connect with this node. Nodes that are members only because
-    /// a registration has no list are omitted, so that separate deployments part again after an upgrade.
-    /// </summary>
+    /// <summary>Returns the names of the running nodes that lists connect with this node.</summary>
     public string[] FindListedMembers()
     {
         lock (_lock)
@@ -84,8 +81,8 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
 
     private HashSet<string> FindConnectedNames()
     {
-        List<string[]> cliques = [.. _lists.Where(list => list.Value is not null)
-            .Select(list => (string[])[list.Key, .. list.Value!.DefaultIfEmpty(Unnamed)])];
+        List<string[]> cliques =
+            [.. _lists.Select(list => (string[])[list.Key, .. list.Value.DefaultIfEmpty(Unnamed)])];
         HashSet<string> connected = [self];
         int count;
         do

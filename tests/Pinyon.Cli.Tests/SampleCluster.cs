@@ -69,6 +69,7 @@ internal static class SampleCluster
         {
             Name = $"node{number}",
             Version = "1.0.0",
+            Protocol = 2,
             Status = "ready",
             Problems = [],
             RunId = "1",

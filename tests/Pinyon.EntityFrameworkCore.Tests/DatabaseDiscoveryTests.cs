@@ -262,12 +262,10 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MySqlServer 
         await WaitForClusterAsync(production);
     }
 
-    // Version 0.1.0 writes no fingerprint if it has a secret.
     [Theory]
-    [InlineData("NULL", 2)]
-    [InlineData("hex(zeroblob(32))", 1)]
-    public async Task An_instance_with_the_secret_must_prove_the_fingerprint_of_its_row_if_the_row_has_one(
-        string fingerprint, int members)
+    [InlineData("NULL")]
+    [InlineData("hex(zeroblob(32))")]
+    public async Task An_instance_with_the_secret_must_prove_the_fingerprint_of_its_row(string fingerprint)
     {
         await CreateAsync(UseSqlite);
         IHost first = Build(UseSqlite, UseSecret);
@@ -283,8 +281,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MySqlServer 
 
         await second.StartAsync();
 
-        if (members == 2) await WaitForClusterAsync(first, second);
-        Get<PinyonNode>(first).Members.Length.ShouldBe(members);
+        Get<PinyonNode>(first).Members.Length.ShouldBe(1);
     }
 
     [Fact]

@@ -36,20 +36,6 @@ public sealed class PeerListTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_node_of_a_version_without_lists_is_a_member_of_every_cluster_until_it_leaves()
-    {
-        EtcdMembership a = await JoinAsync("a", "a");
-        await JoinAsync("b", "b");
-
-        await _etcd.ControlAsync("put", KeyOf("old"), """{"address":"old.test:1","runId":"1","state":"Alive"}""");
-        await ShowsAsync(a, "a", "b", "old");
-
-        await _etcd.ControlAsync("put", KeyOf("old"), """{"address":"old.test:1","runId":"1","state":"Left"}""");
-        await _etcd.ControlAsync("del", KeyOf("old"));
-        await ShowsAsync(a, members => members.Count(member => member.IsLive) == 1);
-    }
-
-    [Fact]
     public async Task A_cluster_does_not_split_while_etcd_has_lost_the_only_list_that_connects_it()
     {
         EtcdMembership a = await JoinAsync("a", "a");

@@ -8,7 +8,7 @@ namespace Pinyon.AspNetCore.Discovery;
 
 /// <summary>
 /// Introduces this node only to the processes that have had a row in its member table, and that prove the row's
-/// fingerprint if it has one. This class is thread-safe.
+/// fingerprint. This class is thread-safe.
 /// </summary>
 /// <remarks>
 /// A peer secret does not suffice, because a system with a restored copy of the database may have it too. The peer
@@ -62,7 +62,7 @@ internal sealed class RegisteredIntroducer(PeerTransport transport) : IMemberInt
     {
         using X509Certificate certificate = ((SslStream)connection).RemoteCertificate!;
         string fingerprint = FingerprintCredentials.GetFingerprint(certificate);
-        MemberRow[] rows = Array.FindAll(FindRows(address), row => (row.Fingerprint ?? fingerprint) == fingerprint);
+        MemberRow[] rows = Array.FindAll(FindRows(address), row => row.Fingerprint == fingerprint);
         if (rows.Length > 0) return hello => !IsIgnored(hello) && rows.Any(row => row.Name == hello.Peer.Name);
 
         OnUnknownCertificate?.Invoke();

@@ -5,13 +5,10 @@ namespace Pinyon.Cli.Doctor.Checks;
 /// <summary>Checks that all members run the same version of Pinyon and of the peer protocol.</summary>
 internal static class VersionCheck
 {
-    /// <summary>The last version of the peer protocol whose nodes do not report their version.</summary>
-    private const int UnreportedProtocol = 2;
-
     public static IEnumerable<Finding> Run(ClusterInfo cluster)
     {
         IEnumerable<MemberValue> versions = cluster.GetReports().Select(node =>
-            new MemberValue(node.Name, $"{node.Version} with protocol {node.Protocol ?? UnreportedProtocol}"));
+            new MemberValue(node.Name, $"{node.Version} with protocol {node.Protocol}"));
         if (MemberValue.DescribeDifference(versions) is not { } difference) yield break;
         yield return new Finding(
             Severity.Warning,

@@ -88,13 +88,10 @@ internal sealed class TagRemovalCoordinator(
         foreach (TagRemovalBatcher batcher in _batchersByGroups.Values) batcher.AllowOverlap();
     }
 
-    private static bool CanPrepare(MemberLink link) =>
-        link.State is LinkState.Open && link.Understands(RemovalStep.ProtocolVersion);
-
     private bool IsHealthy(IReadOnlyList<MemberLink> links, LocalGroup[] groups) => views.LocalState.StartGate.IsOpen
         && node.Time.Now >= Volatile.Read(ref _pausedUntil)
         && !(node.IsClient && links.Count == 0)
-        && links.All(CanPrepare)
+        && links.All(static link => link.State is LinkState.Open)
         && !Array.Exists(groups, static each => each.Invalidator.Pruner.IsLagging)
         && !broadcaster.FindUnlistedOwners().Any();
 

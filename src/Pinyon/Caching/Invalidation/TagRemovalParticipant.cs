@@ -60,7 +60,6 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
         // 2. Make sure that every other holder of a copy does the same. With another member list, the sender may not
         //    know all members.
         bool knowsAll = node.IsClient || (request.Header.RingChecksum == view.RingChecksum && !view.States.IsCutOff);
-        if (!views.Clients.Links.All(static client => !client.HasLocalCache || Understands(client))) return false;
         var announcement = RemovalAnnouncement.ToAllMembers(step.Id, node.Clock.Next());
         await views.Clients.NotifyCachesAsync(request);
         if (!knowsAll || views.ReadLeases.GetUninformedHolders(announcement).Length > 0) return false;
@@ -98,7 +97,7 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
 
         foreach (ClientNodeLink client in views.Clients.Links)
         {
-            if (client.HasLocalCache && Understands(client)) node.Tasks.Observe(client.NotifyAsync(request));
+            if (client.HasLocalCache) node.Tasks.Observe(client.NotifyAsync(request));
         }
     }
 
@@ -110,8 +109,6 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
     }
 
     private static RemovalStep GetStep(PeerRequest request) => (RemovalStep)request.Items[0].Detail!;
-
-    private static bool Understands(ClientNodeLink client) => client.Peer.Understands(RemovalStep.ProtocolVersion);
 
     private void StartWatch(LocalGroup group) => node.Tasks.RunWithoutContext(() => WatchAsync(group));
 

@@ -63,9 +63,6 @@ internal sealed record UpcomingRemoval(ulong Id, bool IsPrefix) : PeerDetail
 /// <param name="FurtherGroups">The groups from which the tags are removed in addition to the request's group.</param>
 internal sealed record RemovalStep(ulong Id, ulong[] FurtherTags, string[] FurtherGroups) : PeerDetail
 {
-    /// <summary>The version of the peer protocol that has added both operations.</summary>
-    public const int ProtocolVersion = 3;
-
     /// <summary>The maximum length of <see cref="FurtherGroups"/>.</summary>
     public const int MaxFurtherGroups = 63;
 
