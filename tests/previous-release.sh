@@ -19,7 +19,7 @@ extract() {
     mkdir -p "$folder.partial"
     git archive "$revision" | tar --extract --directory "$folder.partial"
 
-    # The release is built with this clone's SDK. Its programs run on a newer runtime if their own is not installed.
+    # The release is built with this clone's SDK.
     cp global.json "$folder.partial"
     mv "$folder.partial" "$folder"
 }
@@ -28,8 +28,7 @@ extract() {
 # appeared after the release must not fail its build.
 build() {
     DOTNET_TieredPGO=0 dotnet build "$folder/$1" -c Release -v quiet --nologo -nodeReuse:false \
-        -p:EnableSourceControlManagerQueries=false -p:SourceRevisionId="$revision" -p:NuGetAudit=false \
-        -p:RollForward=Major
+        -p:EnableSourceControlManagerQueries=false -p:SourceRevisionId="$revision" -p:NuGetAudit=false
 }
 
 [[ -d $folder ]] || extract

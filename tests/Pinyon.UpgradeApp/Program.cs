@@ -17,7 +17,11 @@ builder.Services.AddDataProtection()
     .PersistKeysToFileSystem(new DirectoryInfo(builder.Configuration["KeyFolder"]!));
 builder.Services.AddSession().AddOutputCache();
 builder.AddPinyon(options => options.MemoryBytes = 64 << 20)
-    .AddHybridCache(options => options.DefaultEntryOptions = new PinyonEntryOptions { Expiration = lifetime })
+    .AddHybridCache(options =>
+    {
+        options.DefaultEntryOptions = new PinyonEntryOptions { Expiration = lifetime };
+        options.CompressAboveBytes = 1000;
+    })
     .AddDistributedCache()
     .AddOutputCache()
     .AddEntityFrameworkCore<ItemContext>()
@@ -41,6 +45,14 @@ app.MapPut("/objects/{key}/{number:int}", (string key, int number, HybridCache c
     cache.SetAsync(key, new Note(number)));
 app.MapGet("/objects/{key}", async (string key, PinyonHybridCache cache) =>
     (await cache.TryGetAsync<Note>(key)).Value?.Number);
+
+// These texts are long enough to be compressed. POST stores one only after a miss.
+app.MapPut("/texts/{key}/{number:int}", (string key, int number, HybridCache cache) =>
+    cache.SetAsync(key, $"{number,5000}"));
+app.MapPost("/texts/{key}/{number:int}", async (string key, int number, HybridCache cache) =>
+    (await cache.GetOrCreateAsync(key, _ => ValueTask.FromResult($"{number,5000}"))).Trim());
+app.MapGet("/texts/{key}", async (string key, PinyonHybridCache cache) =>
+    (await cache.TryGetAsync<string>(key)).Value?.Trim() ?? "miss");
 
 app.MapPut("/bytes/{key}/{number:int}", (string key, int number, IDistributedCache cache) =>
     cache.SetAsync(key, JsonSerializer.SerializeToUtf8Bytes(number), new() { SlidingExpiration = lifetime }));

@@ -39,7 +39,7 @@ public sealed class PinyonHybridCacheOptions
     public long MaxPayloadBytes { get; set; } = 4 << 20;
 
     /// <summary>
-    /// The serialized size in bytes above which a value is compressed with Brotli before it is written to the cluster.
+    /// The serialized size in bytes above which a value is compressed with Zstandard for the cluster.
     /// The default is null, which compresses nothing. Compressed values can be read regardless of this option.
     /// </summary>
     public long? CompressAboveBytes { get; set; }

@@ -11,7 +11,10 @@ namespace Pinyon.Server.Loaders;
 /// </remarks>
 internal static class ContentDecoder
 {
-    public const string AcceptedEncodings = "gzip, deflate, br";
+    public const string AcceptedEncodings = "gzip, deflate, br, zstd";
+
+    /// <summary>Limits the memory of a Zstandard decoder to the 8 MB that HTTP allows (RFC 9659).</summary>
+    private static readonly ZstandardDecompressionOptions ZstandardOptions = new() { MaxWindowLog2 = 23 };
 
     /// <exception cref="InvalidDataException">The encoding is unknown, or the compressed data is empty.</exception>
     public static async Task<Stream> OpenAsync(HttpContent content, CancellationToken cancellationToken)
@@ -31,6 +34,7 @@ internal static class ContentDecoder
         {
             "gzip" or "x-gzip" => new GZipStream(reader.AsStream(), CompressionMode.Decompress),
             "br" => new BrotliStream(reader.AsStream(), CompressionMode.Decompress),
+            "zstd" => new ZstandardStream(reader.AsStream(), ZstandardOptions, leaveOpen: false),
             "deflate" when hasZLibHeader => new ZLibStream(reader.AsStream(), CompressionMode.Decompress),
             "deflate" => new DeflateStream(reader.AsStream(), CompressionMode.Decompress),
             _ => throw new InvalidDataException($"Its Content-Encoding must be one of {AcceptedEncodings}."),

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.IO.Compression;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -28,6 +29,18 @@ public sealed class CompressionTests
             ((await ReadPayloadAsync(trio)).Length < length).ShouldBe(isCompressed);
             trio.Loads.ShouldBe(1);
         });
+
+    [Fact]
+    public void A_compressed_value_is_a_Zstandard_frame_with_its_own_flag() => Run(async trio =>
+    {
+        await trio.A.SetAsync(Key, Text);
+
+        byte[] payload = await ReadPayloadAsync(trio);
+        (payload[2] & (4 | 128)).ShouldBe(4 | 128);
+        using var frame = new MemoryStream(payload[(HeaderBytes + sizeof(int))..]);
+        using var reader = new StreamReader(new ZstandardStream(frame, CompressionMode.Decompress));
+        reader.ReadToEnd().ShouldBe(Text);
+    });
 
     [Fact]
     public void An_incompressible_value_is_stored_uncompressed() => Run(async trio =>
@@ -82,6 +95,9 @@ public sealed class CompressionTests
             BinaryPrimitives.WriteInt32LittleEndian(damaged[^1].AsSpan(HeaderBytes), length);
         }
 
+        // The flags name Brotli, or Zstandard without compression.
+        damaged.Add([.. whole[..2], 4, .. whole[3..]]);
+        damaged.Add([.. whole[..2], 128, .. whole[3..]]);
         foreach (byte[] payload in damaged)
         {
             await trio.Nodes[0].GetGroup("hybrid").SetAsync(Key, new CacheValue(payload));

@@ -30,9 +30,39 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
     }
 
     [Fact]
-    public async Task Instances_form_a_cluster_through_the_released_PostgreSQL_table_and_delete_its_expired_row()
+    public async Task The_working_tree_reads_Brotli_and_the_previous_release_takes_Zstandard_for_a_miss()
     {
-        string sample = Path.Combine(AppContext.BaseDirectory, "released", "members-postgresql.sql");
+        Instance old = _instances[0];
+        Instance current = _instances[1];
+        await Task.WhenAll(old.StartAsync(previous.Build), current.StartAsync(Build.WorkingTree));
+        await Task.WhenAll(old.SeesAsync(2), current.SeesAsync(2));
+
+        // With this many keys, each build owns some.
+        foreach (string key in Enumerable.Range(0, 20).Select(number => $"key{number}"))
+        {
+            await SendAsync(old, $"PUT /texts/{key}/1", key);
+            await ShouldReadAsync(key, "1", "1");
+
+            await SendAsync(current, $"PUT /texts/{key}/2", key);
+            await ShouldReadAsync(key, "miss", "2");
+
+            (await SendAsync(old, $"POST /texts/{key}/3", key)).Text.ShouldBe("3");
+            await ShouldReadAsync(key, "3", "3");
+        }
+
+        async Task ShouldReadAsync(string key, string atOld, string atCurrent)
+        {
+            (await SendAsync(old, $"GET /texts/{key}", key)).Text.ShouldBe(atOld);
+            (await SendAsync(current, $"GET /texts/{key}", key)).Text.ShouldBe(atCurrent);
+        }
+    }
+
+    [Theory]
+    [InlineData("members-postgresql.sql")]
+    [InlineData("members-postgresql-0.2.0.sql")]
+    public async Task Instances_form_a_cluster_through_a_released_table_and_delete_its_expired_row(string file)
+    {
+        string sample = Path.Combine(AppContext.BaseDirectory, "released", file);
         await RunSqlAsync(await File.ReadAllTextAsync(sample, Token));
         await RunSqlAsync($"UPDATE pinyon_members SET address = '127.0.0.1:{Ports.Next()}'");
         string id = await RunSqlAsync("SELECT id FROM pinyon_members");

@@ -69,7 +69,7 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
         new RollingUpgrade<Server>(_servers, Kinds).RunAsync([_previous.Build, Build.WorkingTree, _previous.Build]);
 
     [Fact]
-    public async Task A_roll_that_adds_the_default_replica_and_its_rollback_report_no_differing_settings()
+    public async Task A_roll_with_the_default_replica_and_its_rollback_report_no_differing_settings()
     {
         foreach (Server server in _servers) server.Groups = "default";
 

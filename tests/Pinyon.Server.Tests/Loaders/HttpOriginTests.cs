@@ -21,6 +21,7 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
     [InlineData("deflate", false)]
     [InlineData("deflate", true)]
     [InlineData("br", false)]
+    [InlineData("zstd", false)]
     public async Task A_compressed_origin_response_is_cached_only_when_complete(string encoding, bool isRaw)
     {
         byte[] value = new Random(1).GetItems("pinyon"u8, 50_000);
@@ -29,6 +30,7 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
         {
             "gzip" => new GZipStream(compressed, CompressionMode.Compress),
             "br" => new BrotliStream(compressed, CompressionMode.Compress),
+            "zstd" => new ZstandardStream(compressed, CompressionMode.Compress),
             _ when isRaw => new DeflateStream(compressed, CompressionMode.Compress),
             _ => new ZLibStream(compressed, CompressionMode.Compress),
         })
@@ -50,6 +52,28 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
             if (length < body.Length) response.StatusCode.ShouldBe(HttpStatusCode.BadGateway, $"{length} bytes");
             else (await response.Content.ReadAsByteArrayAsync(Cancellation)).SequenceEqual(value).ShouldBeTrue();
         }
+    }
+
+    [Theory]
+    [InlineData(23, 2, true)]
+    [InlineData(24, 1, false)]
+    [InlineData(23, 30_000, false)]
+    public async Task A_Zstandard_response_has_any_number_of_frames_within_the_limits_of_window_and_value(
+        int windowBits, int frames, bool isAccepted)
+    {
+        // RFC 8878: the magic number, a header with only the window, and a last block that repeats "x" 10,000 times.
+        byte[] frame = [0x28, 0xB5, 0x2F, 0xFD, 0, (byte)((windowBits - 10) << 3), 0x83, 0x38, 0x01, (byte)'x'];
+        byte[] body = [.. Enumerable.Repeat(frame, frames).SelectMany(bytes => bytes)];
+        web.Respond = context =>
+        {
+            context.Response.Headers.ContentEncoding = "zstd";
+            return context.Response.Body.WriteAsync(body, 0, body.Length, context.RequestAborted);
+        };
+
+        HttpResponseMessage response = await GetAsync(0);
+
+        response.StatusCode.ShouldBe(isAccepted ? HttpStatusCode.OK : HttpStatusCode.BadGateway);
+        if (isAccepted) (await response.Content.ReadAsStringAsync(Cancellation)).ShouldBe(new string('x', 20_000));
     }
 
     [Theory]

@@ -3,12 +3,16 @@ using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
-/// <summary>Compresses and decompresses serialized values with Brotli (RFC 7932).</summary>
+/// <summary>
+/// Compresses serialized values with Zstandard (RFC 8878). Also decompresses Brotli (RFC 7932), which the releases
+/// before 0.3.0 have stored.
+/// </summary>
 internal static class PayloadCompressor
 {
-    /// <summary>The quality of <see cref="CompressionLevel.Fastest"/>, because a caller waits for the write.</summary>
+    /// <summary>The fastest regular level, because a caller waits for the write.</summary>
     private const int Quality = 1;
 
+    /// <summary>A window of 4 MB. The encoder reduces it to the length of the value.</summary>
     private const int WindowBits = 22;
 
     /// <summary>Compression must save an eighth of a value to be worth the time of every reader.</summary>
@@ -24,7 +28,7 @@ internal static class PayloadCompressor
         var buffer = new PooledBuffer();
         (header with { DecompressedLength = value.Length }).Write(buffer);
         Span<byte> target = buffer.GetSpan(maxLength)[..maxLength];
-        if (!BrotliEncoder.TryCompress(value, target, out int written, Quality, WindowBits))
+        if (!ZstandardEncoder.TryCompress(value, target, out int written, Quality, WindowBits))
         {
             buffer.Dispose();
             return null;
@@ -34,12 +38,16 @@ internal static class PayloadCompressor
         return buffer;
     }
 
-    /// <summary>Decompresses untrusted bytes, and stops after <paramref name="length"/> bytes of output.</summary>
+    /// <summary>Decompresses untrusted bytes, and stops after the length that the header states.</summary>
+    /// <remarks>Zstandard's window is the result itself, so the input cannot make it allocate more.</remarks>
     /// <exception cref="InvalidDataException">The bytes are damaged, or the value has another length.</exception>
-    public static byte[] Decompress(ReadOnlySpan<byte> compressed, int length)
+    public static byte[] Decompress(in PayloadHeader header, ReadOnlySpan<byte> compressed)
     {
-        var value = new byte[length];
-        return BrotliDecoder.TryDecompress(compressed, value, out int written) && written == length
+        var value = new byte[header.DecompressedLength];
+        bool isComplete = header.IsBrotli
+            ? BrotliDecoder.TryDecompress(compressed, value, out int written)
+            : ZstandardDecoder.TryDecompress(compressed, value, out written);
+        return isComplete && written == value.Length
             ? value
             : throw new InvalidDataException("The compressed value is damaged.");
     }

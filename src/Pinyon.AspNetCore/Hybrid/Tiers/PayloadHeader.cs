@@ -19,16 +19,17 @@ internal readonly record struct PayloadHeader(
     //
     //   'H' | format u8 = 2 | flags u8 | serializer u32 | type u32 | schema i32 | length i32 | reload info | value
     //
-    //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed with Brotli,
+    //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed,
     //                 8 = the payload is the marker of a local-only object, and has no value,
     //                 16 = fail-safe has stored an expired value again, 32 = the tags include the dependencies,
-    //                 64 = the ETag field has queries, and a factory can receive the ETag
+    //                 64 = the ETag field has queries, and a factory can receive the ETag,
+    //                 128 = the compression is Zstandard instead of Brotli; invalid without the flag 4
     //   length        the length of the value after decompression; present only if the value is compressed
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
     //   ETag          a string, whose bytes may begin with: 0xFF | has queries u8 | if so, the TableReads
     //
-    // The queries are in the ETag field because the previous release ignores it unless a factory receives the ETag.
-    // That release thus reads all other entries, and refuses these for their flag.
+    // A release takes a payload with a flag that it does not know for a miss: 0.1.0 the flag 64, and 0.2.0 the flag
+    // 128. The queries are in the ETag field because 0.1.0 ignores that field unless a factory receives the ETag.
     //
     // Numbers are little-endian. A string is an i32 length followed by its bytes. The fail-safe and refresh periods are
     // measured backwards from the entry's removal, which the key's owner tracks, so the wall clocks of the nodes need
@@ -41,12 +42,16 @@ internal readonly record struct PayloadHeader(
     private const byte StaleFlag = 16;
     private const byte TrackedFlag = 32;
     private const byte ExtendedETagFlag = 64;
+    private const byte ZstandardFlag = 128;
 
     /// <summary>Begins an ETag field with queries. UTF-8 never has this byte.</summary>
     private const byte ReadsPrefix = 0xFF;
 
     /// <summary>The length of the value after decompression in bytes, or 0 if the value is not compressed.</summary>
     public int DecompressedLength { get; init; }
+
+    /// <summary>Whether the value is compressed with Brotli instead of Zstandard.</summary>
+    public bool IsBrotli { get; private init; }
 
     /// <summary>Whether the payload is an <see cref="EntryMarker"/>.</summary>
     public bool IsMarker { get; init; }
@@ -64,13 +69,15 @@ internal readonly record struct PayloadHeader(
         value = default;
         var reader = new SequenceReader<byte>(new(payload));
         if (!reader.IsNext(Signature, advancePast: true)) return false;
-        if (!reader.TryRead(out byte flags) || flags >= ExtendedETagFlag << 1) return false;
+        if (!reader.TryRead(out byte flags)) return false;
         if (!reader.TryReadLittleEndian(out int formatId)) return false;
         if (!reader.TryReadLittleEndian(out int typeId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
 
         int length = 0;
         bool isCompressed = (flags & CompressedFlag) != 0;
+        bool isZstandard = (flags & ZstandardFlag) != 0;
+        if (isZstandard && !isCompressed) return false;
         if (isCompressed && (!reader.TryReadLittleEndian(out length) || length <= 0)) return false;
 
         bool hasReload = (flags & ReloadInfoFlag) != 0;
@@ -78,6 +85,7 @@ internal readonly record struct PayloadHeader(
         header = new((uint)formatId, (uint)typeId, schema, (flags & NullFlag) != 0, reloadInfo)
         {
             DecompressedLength = length,
+            IsBrotli = isCompressed && !isZstandard,
             IsMarker = (flags & MarkerFlag) != 0,
         };
         value = payload[(int)reader.Consumed..];
@@ -94,7 +102,8 @@ internal readonly record struct PayloadHeader(
             | (ReloadInfo is { IsTracked: true } ? TrackedFlag : 0)
             | (describesReads && ReloadInfo!.OffersStaleValue ? ExtendedETagFlag : 0)
             | (IsMarker ? MarkerFlag : 0)
-            | (DecompressedLength == 0 ? 0 : CompressedFlag);
+            | (DecompressedLength == 0 ? 0 : CompressedFlag)
+            | (DecompressedLength == 0 || IsBrotli ? 0 : ZstandardFlag);
         target.Write(Signature);
         Write(target, flags, sizeof(byte));
         Write(target, FormatId, sizeof(uint));
@@ -141,7 +150,7 @@ internal readonly record struct PayloadHeader(
     private static bool TryRead(ref SequenceReader<byte> reader, long max, out long number) =>
         reader.TryReadLittleEndian(out number) && number >= 0 && number <= max;
 
-    // In an entry of the previous release, only the tags reveal a query. Combined tags may hide the tags of one.
+    // In an entry of release 0.1.0, only the tags reveal a query. Combined tags may hide the tags of one.
     private static bool MayNameTable(string[] tags) =>
         Array.Exists(tags, static tag => tag.StartsWith('\0') || tag.StartsWith("db:", StringComparison.Ordinal));
 

@@ -48,7 +48,7 @@ internal sealed class PayloadSerializer(
             long otherBytes = size - bytes.Length;
             if (isReadable && header.DecompressedLength != 0)
             {
-                bytes = PayloadCompressor.Decompress(bytes.Span, header.DecompressedLength);
+                bytes = PayloadCompressor.Decompress(header, bytes.Span);
             }
 
             // Other members of the same type are expected during a deployment, like another schema version.
