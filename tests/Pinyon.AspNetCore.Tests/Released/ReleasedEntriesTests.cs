@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Hosting.Internal;
+using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Released;
@@ -11,14 +12,19 @@ namespace Pinyon.AspNetCore.Tests.Released;
 /// <remarks>The entries contain a hash of the full name of <see cref="Tree"/>, so that name must not change.</remarks>
 public sealed class ReleasedEntriesTests
 {
+    private const string SampleWithQueries = "entries-payload-2-queries.json";
+
     private static readonly Tree Pine = new("pinyon", 12, ["nut", "松"]);
 
     private static readonly PinyonEntryOptions FailSafe = new() { IsFailSafeEnabled = true };
 
+    public static TheoryData<string> Samples => ["entries-payload-2.json", SampleWithQueries];
+
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public void HybridCache_reads_every_kind_of_value() => Run(async (node, _) =>
+    [Theory]
+    [MemberData(nameof(Samples))]
+    public void HybridCache_reads_every_kind_of_value(string file) => Run(file, async (node, _) =>
     {
         await ShouldHitAsync(node, "string", "松 nut");
         await ShouldHitAsync<byte[]>(node, "bytes", [0, 0xff, 7]);
@@ -31,8 +37,10 @@ public sealed class ReleasedEntriesTests
         await ShouldHitAsync(node, "schema", Pine, new PinyonEntryOptions { SchemaVersion = 3 });
     });
 
-    [Fact]
-    public void An_entry_with_tracked_dependencies_is_a_hit_until_one_of_them_is_removed() => Run(
+    [Theory]
+    [MemberData(nameof(Samples))]
+    public void An_entry_with_tracked_dependencies_is_a_hit_until_one_of_them_is_removed(string file) => Run(
+        file,
         async (node, _) =>
         {
             await ShouldHitAsync(node, "tracked", Pine);
@@ -43,8 +51,9 @@ public sealed class ReleasedEntriesTests
         },
         tracksDependencies: true);
 
-    [Fact]
-    public void An_expired_entry_gives_its_reload_info_to_the_factory() => Run(async (node, cluster) =>
+    [Theory]
+    [MemberData(nameof(Samples))]
+    public void An_expired_entry_gives_its_reload_info_to_the_factory(string file) => Run(file, async (node, cluster) =>
     {
         await ShouldHitAsync(node, "reloadable", Pine, FailSafe);
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(11));
@@ -62,12 +71,14 @@ public sealed class ReleasedEntriesTests
         }
     });
 
-    [Fact]
-    public void A_value_that_fail_safe_has_stored_again_is_served() =>
-        Run((node, _) => ShouldHitAsync(node, "stale", Pine, FailSafe));
+    [Theory]
+    [MemberData(nameof(Samples))]
+    public void A_value_that_fail_safe_has_stored_again_is_served(string file) =>
+        Run(file, (node, _) => ShouldHitAsync(node, "stale", Pine, FailSafe));
 
-    [Fact]
-    public void The_marker_of_a_local_only_object_is_used_and_not_replaced() => Run(async (node, _) =>
+    [Theory]
+    [MemberData(nameof(Samples))]
+    public void The_marker_of_a_local_only_object_is_used_and_not_replaced(string file) => Run(file, async (node, _) =>
     {
         ulong version = (await node.GetGroup("hybrid").GetAsync("marker", Token))!.Value.Version;
         var options = new PinyonEntryOptions { IsLocalOnly = true };
@@ -80,13 +91,32 @@ public sealed class ReleasedEntriesTests
         static ValueTask<Tree> Load(CancellationToken token) => new(Pine);
     });
 
-    [Fact]
-    public void A_typed_group_and_IDistributedCache_read_their_entries() => Run(async (node, _) =>
+    [Theory]
+    [MemberData(nameof(Samples))]
+    public void A_typed_group_and_IDistributedCache_read_their_entries(string file) => Run(file, async (node, _) =>
     {
         (await node.Get<ITypedGroup<Tree>>().GetAsync("pine", Token)).ShouldBeEquivalentTo(Pine);
         (await node.Get<IDistributedCache>().GetStringAsync("pine", Token)).ShouldBe("nut");
         (await node.Get<IDistributedCache>().GetStringAsync("", Token)).ShouldBe("hashed key");
     });
+
+    [Fact]
+    public void An_entry_with_queries_is_a_hit_until_its_staleness_bound_and_keeps_its_ETag() => Run(
+        SampleWithQueries,
+        async (node, cluster) =>
+        {
+            await ShouldHitAsync(node, "query", Pine);
+            await ShouldHitAsync(node, "reloadable-query", Pine, FailSafe);
+            CacheEntry stored = (await node.GetGroup("hybrid").GetAsync("reloadable-query", Token))!.Value;
+            PayloadHeader.TryRead(stored.Bytes, out PayloadHeader header, out _).ShouldBeTrue();
+            header.ReloadInfo!.ETag.ShouldBe("v1");
+            header.ReloadInfo.Reads!.Stamps.ShouldHaveSingleItem();
+
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(15));
+
+            (await node.Get<PinyonHybridCache>().TryGetAsync<Tree>("query", null, Token)).Found.ShouldBeFalse();
+        },
+        tracksDependencies: true);
 
     private static async Task ShouldHitAsync<T>(
         VirtualNode node, string key, T expected, PinyonEntryOptions? options = null)
@@ -103,17 +133,21 @@ public sealed class ReleasedEntriesTests
         }
     }
 
-    private static void Run(Func<VirtualNode, VirtualCluster, Task> test, bool tracksDependencies = false)
+    private static void Run(string file, Func<VirtualNode, VirtualCluster, Task> test, bool tracksDependencies = false)
     {
-        string json = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "released", "entries-payload-2.json"));
+        string json = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "released", file));
         VirtualCluster.Run(1, Configure, async cluster =>
         {
             VirtualNode node = cluster.Nodes[0];
             foreach (StoredEntry entry in JsonSerializer.Deserialize<StoredEntry[]>(json)!)
             {
-                var value = new CacheValue(Convert.FromHexString(entry.Bytes), entry.Flags, entry.TimeToLive);
+                var value = new CacheValue(Convert.FromHexString(entry.Bytes), entry.Flags, entry.TimeToLive)
+                {
+                    Tags = entry.Tags,
+                    ContentType = entry.ContentType,
+                };
                 var key = new CacheKey(Convert.FromHexString(entry.Key));
-                await node.GetGroup(entry.Group).SetAsync(key, value with { Tags = entry.Tags }, Token);
+                await node.GetGroup(entry.Group).SetAsync(key, value, Token);
             }
 
             await test(node, cluster);
@@ -128,7 +162,7 @@ public sealed class ReleasedEntriesTests
 
     /// <summary>An entry of a group, with its key and its value in hexadecimal.</summary>
     private sealed record StoredEntry(
-        string Group, string Key, string Bytes, uint Flags, TimeSpan? TimeToLive, string[] Tags);
+        string Group, string Key, string Bytes, uint Flags, TimeSpan? TimeToLive, string[] Tags, string? ContentType);
 }
 
 public sealed record Tree(string Name, int Height, string[] Parts);

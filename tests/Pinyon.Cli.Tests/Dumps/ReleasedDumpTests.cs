@@ -7,12 +7,14 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Cli.Tests.Dumps;
 
-/// <summary>Loads the dump in tests/released, which a released version has written.</summary>
+/// <summary>Loads the dumps in tests/released, which released versions have written.</summary>
 public sealed class ReleasedDumpTests : IAsyncLifetime
 {
     private static readonly string DumpFile = Path.Combine(AppContext.BaseDirectory, "released", "version-1.dump");
 
     private static readonly DateTimeOffset DumpedAt = DateTimeOffset.FromUnixTimeMilliseconds(1_799_148_519_739);
+
+    private static readonly DateTimeOffset SecondDumpedAt = DateTimeOffset.FromUnixTimeSeconds(1_799_438_118);
 
     private readonly int _redisPort = Ports.Next();
     private TestServer _server = null!;
@@ -64,6 +66,20 @@ public sealed class ReleasedDumpTests : IAsyncLifetime
 
         (await DescribeAsync("default")).Where(line => line.Contains("ttl", StringComparison.Ordinal))
             .ShouldBe(["hash type=hash ttl=1h", "large ttl=1h tags=big"]);
+    }
+
+    [Fact]
+    public async Task The_dump_of_the_second_release_keeps_its_entries_and_the_empty_key()
+    {
+        string file = Path.Combine(AppContext.BaseDirectory, "released", "version-1-0.2.0.dump");
+        var cli = new TestCli(_server.Address) { Time = new FakeTimeProvider(SecondDumpedAt) };
+
+        (await cli.RunAsync("load", file, "--json")).ShouldSucceed();
+
+        (await DescribeAsync("other")).ShouldBe(["pine ttl=1h idle=7200000 flags=7 content=text/plain tags=tree,松"]);
+        (await GetAsync("other/keys/pine")).ShouldBe("nut"u8.ToArray());
+        (await SendAsync("GET \"\"", "HGET hash age", "LRANGE list 0 -1", "SMEMBERS set", "ZSCORE zset high"))
+            .ShouldBe(["nameless", "300", "b", "a", "c", "2.5"]);
     }
 
     private static IEnumerable<string> Count(int count, string format) =>
