@@ -105,24 +105,9 @@ internal sealed class DumpDestination : IDisposable
             return null;
         }
 
-        if (!IsRegularFile(stream)) return stream;
+        if (stream.SafeFileHandle.Type is not FileHandleType.RegularFile) return stream;
         stream.Dispose();
         return null;
-    }
-
-    // .NET does not report a file's type. Devices have the length 0 and, unlike an empty file, cannot be truncated.
-    private static bool IsRegularFile(FileStream stream)
-    {
-        if (!stream.CanSeek) return false;
-        try
-        {
-            if (stream.Length == 0) stream.SetLength(0);
-            return true;
-        }
-        catch (IOException)
-        {
-            return false;
-        }
     }
 
     private static DumpDestination CreateTemporaryFile(string path)

@@ -30,14 +30,12 @@ internal sealed class NodeProcess : IAsyncDisposable
             Environment = { [PipeVariable] = _stopPipe.GetClientHandleAsString() },
         })!;
         _stopPipe.DisposeLocalCopyOfClientHandle();
-        Exited = Task.WhenAll(
-            Forward(_process.StandardOutput), Forward(_process.StandardError), _process.WaitForExitAsync());
+        Exited = Task.WhenAll(ForwardAsync(), _process.WaitForExitAsync());
 
-        // Each pipe has its own thread, because asynchronous reads would block threads of the pool on Windows.
-        Task Forward(StreamReader pipe) => RunOnThread(() =>
+        async Task ForwardAsync()
         {
-            while (pipe.ReadLine() is { } line) print(line);
-        });
+            await foreach (ProcessOutputLine line in _process.ReadAllLinesAsync()) print(line.Content);
+        }
     }
 
     /// <summary>Completes when the node has exited and all of its output has been passed on.</summary>

@@ -11,12 +11,12 @@ internal sealed class RunningProcess : IAsyncDisposable
     private readonly Process _process;
     private readonly ConcurrentQueue<string> _lines = new();
     private readonly SemaphoreSlim _arrived = new(0);
+    private readonly Task _reading;
 
     private RunningProcess(Process process)
     {
         _process = process;
-        _process.OutputDataReceived += (_, line) => Add(line.Data);
-        _process.ErrorDataReceived += (_, line) => Add(line.Data);
+        _reading = Task.Run(ReadAsync);
     }
 
     /// <summary>How long a test waits for an output line or for the process to exit.</summary>
@@ -46,11 +46,7 @@ internal sealed class RunningProcess : IAsyncDisposable
 
         // This variable sets the number of a test's random seeds, but a server refuses it as a misspelled setting.
         start.Environment.Remove("PINYON_SEEDS");
-        var running = new RunningProcess(new Process { StartInfo = start });
-        running._process.Start();
-        running._process.BeginOutputReadLine();
-        running._process.BeginErrorReadLine();
-        return running;
+        return new RunningProcess(Process.Start(start)!);
     }
 
     /// <summary>Waits for an output line that contains a text.</summary>
@@ -65,7 +61,7 @@ internal sealed class RunningProcess : IAsyncDisposable
                 return found;
             }
 
-            if (_process.HasExited && _arrived.CurrentCount == 0)
+            if (_reading.IsCompleted && _arrived.CurrentCount == 0)
             {
                 throw new InvalidOperationException($"The process exited without printing '{text}':\n{Output}");
             }
@@ -80,6 +76,7 @@ internal sealed class RunningProcess : IAsyncDisposable
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         limit.CancelAfter(WaitTimeout);
         await _process.WaitForExitAsync(limit.Token);
+        await _reading.WaitAsync(limit.Token);
         return _process.ExitCode;
     }
 
@@ -103,6 +100,7 @@ internal sealed class RunningProcess : IAsyncDisposable
         }
 
         await _process.WaitForExitAsync();
+        await _reading;
         _process.Dispose();
         _arrived.Dispose();
         if (_lines.Any(line => line.Contains(Invariant.MessagePrefix, StringComparison.Ordinal)))
@@ -111,11 +109,11 @@ internal sealed class RunningProcess : IAsyncDisposable
         }
     }
 
-    private void Add(string? line)
+    private async Task ReadAsync()
     {
-        if (line is not null)
+        await foreach (ProcessOutputLine line in _process.ReadAllLinesAsync())
         {
-            _lines.Enqueue(line);
+            _lines.Enqueue(line.Content);
             _arrived.Release();
         }
     }

@@ -1,31 +1,28 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 
 namespace Pinyon.TestKit.Processes;
 
 /// <summary>Sends POSIX signals to a process. Not for the fast tier, which also runs on Windows.</summary>
-internal static partial class Signals
+internal static class Signals
 {
-    private const int Interrupt = 2;
-    private const int Kill = 9;
-    private const int Terminate = 15;
-
-    // POSIX fixes only the numbers above.
-    private static readonly int Continue = OperatingSystem.IsLinux() ? 18 : 19;
-    private static readonly int Stop = OperatingSystem.IsLinux() ? 19 : 17;
+    /// <summary>SIGSTOP, for which .NET has no name. A positive value is the system's own number.</summary>
+    private static readonly PosixSignal Stop = (PosixSignal)(OperatingSystem.IsLinux() ? 19 : 17);
 
     /// <summary>Sends SIGINT, like Ctrl-C.</summary>
-    public static void SendInterrupt(int pid) => Send(pid, Interrupt);
+    public static void SendInterrupt(int pid) => Send(pid, PosixSignal.SIGINT);
 
-    public static void SendKill(int pid) => Send(pid, Kill);
+    public static void SendKill(int pid) => Send(pid, PosixSignal.SIGKILL);
 
-    public static void SendTerminate(int pid) => Send(pid, Terminate);
+    public static void SendTerminate(int pid) => Send(pid, PosixSignal.SIGTERM);
 
     public static void Freeze(int pid) => Send(pid, Stop);
 
-    public static void Thaw(int pid) => Send(pid, Continue);
+    public static void Thaw(int pid) => Send(pid, PosixSignal.SIGCONT);
 
-    private static void Send(int pid, int signal) => NativeKill(pid, signal).ShouldBe(0);
-
-    [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
-    private static partial int NativeKill(int pid, int signal);
+    private static void Send(int pid, PosixSignal signal)
+    {
+        using var process = Process.GetProcessById(pid);
+        process.Signal(signal).ShouldBeTrue($"the process {pid} should still run");
+    }
 }

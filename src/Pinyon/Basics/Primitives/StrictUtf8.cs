@@ -13,9 +13,6 @@ namespace Pinyon.Primitives;
 /// </remarks>
 internal static class StrictUtf8
 {
-    private const char FirstSurrogate = '\uD800';
-    private const char LastSurrogate = '\uDFFF';
-
     /// <summary>Encodes <paramref name="text"/> as UTF-8.</summary>
     /// <exception cref="ArgumentNullException">The text is null.</exception>
     /// <exception cref="ArgumentException">
@@ -40,27 +37,9 @@ internal static class StrictUtf8
     /// </summary>
     public static string? GetValidationError(ReadOnlySpan<char> text)
     {
-        int position = IndexOfUnpairedSurrogate(text);
+        int position = Utf16.IndexOfInvalidSubsequence(text);
         return position < 0
             ? null
             : $"has half of a surrogate pair, U+{(int)text[position]:X4}, at position {position}";
-    }
-
-    private static int IndexOfUnpairedSurrogate(ReadOnlySpan<char> text)
-    {
-        for (int start = 0; ; start += 2)
-        {
-            int found = text[start..].IndexOfAnyInRange(FirstSurrogate, LastSurrogate);
-            if (found < 0)
-            {
-                return -1;
-            }
-
-            start += found;
-            if (start + 1 == text.Length || !char.IsSurrogatePair(text[start], text[start + 1]))
-            {
-                return start;
-            }
-        }
     }
 }
