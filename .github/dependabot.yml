@@ -8,6 +8,14 @@ updates:
       compatible:
         update-types: [minor, patch]
 
+  - package-ecosystem: npm
+    directory: /
+    schedule:
+      interval: monthly
+    groups:
+      packages:
+        patterns: ["*"]
+
   - package-ecosystem: github-actions
     directory: /
     schedule:

@@ -13,15 +13,16 @@ Usage: tests/setup.sh [integration | all | release | fuzz]
                clients (the default); PostgreSQL 18 and MySQL need micromamba
   all          these, and Chromium, a C compiler, promtool, grpcurl, the Aspire
                CLI, the test suite of Redis and frameworks that use Redis; needs
-               micromamba
+               micromamba and Node.js 26
   release      those of "integration", and Chromium, a C compiler, Podman, Docker,
                Helm, Compose, the Kubernetes API server, Wine and QEMU; needs
                micromamba
   fuzz         only AFL++, for tests/fuzz.sh
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
-programs are unpacked into artifacts/test-tools, where ./test.sh finds them, and
-PostgreSQL 18 and MySQL into /opt/pinyon-tests.
+programs are unpacked into artifacts/test-tools, where ./test.sh finds them,
+PostgreSQL 18 and MySQL into /opt/pinyon-tests, and the packages of package.json
+into node_modules.
 TEXT
 }
 
@@ -130,19 +131,17 @@ install_databases() {
 
 # Debian has no Helm and no current Compose.
 install_deployment_tools() {
-    install_from_conda helm docker-cli=28.3.1 docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-client=1.34.3 \
+    install_from_conda helm docker-cli=29.5.2 docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-client=1.34.3 \
         kubernetes-server=1.34.3
 }
 
 # Debian's redis-py has no RESP3, and its Django has no Redis backend. Both get their own environment, which is not in
-# the PATH of the tests, so that its Python and Node.js do not hide those of the system. The environment records its
-# package list, and is updated when the list changes.
-install_redis_clients() {
+# the PATH of the tests, so that its Python does not hide that of the system. The environment records its package list,
+# and is updated when the list changes.
+install_python_clients() {
     local prefix=$tools/redis-clients action=install
-    local conda=(python=3.13 redis-py=7.4.0 django=6.0.3 django-redis=6.0.0 nodejs=26.10.0)
-    local npm=(ioredis@6.2.0 redis@6.4.0 redlock@4.2.0 rate-limiter-flexible@11.10.0 connect-redis@11.0.0
-        express-session@1.19.0)
-    local record=$prefix/installed-packages wanted="${conda[*]} ${npm[*]}"
+    local conda=(python=3.15 redis-py=7.4.0 django=6.0.3 django-redis=6.0.0)
+    local record=$prefix/installed-packages wanted="${conda[*]}"
     [[ ! -f $record || $(<"$record") != "$wanted" ]] || return 0
 
     if [[ ! -d $prefix/conda-meta ]]; then
@@ -150,7 +149,6 @@ install_redis_clients() {
         action=create
     fi
     micromamba "$action" --yes --quiet --prefix "$prefix" --channel conda-forge "${conda[@]}" </dev/null
-    PATH=$prefix/bin:$PATH npm install --prefix "$prefix" --no-save --ignore-scripts --no-audit --no-fund "${npm[@]}"
     echo "$wanted" >"$record"
 }
 
@@ -187,7 +185,8 @@ case ${1-integration} in
         unpack_promtool
         unpack_redis_suite
         install_from_conda grpcurl grpcurl=1.9.3
-        install_redis_clients
+        install_python_clients
+        npm install --no-save
         [[ -x $tools/bin/aspire ]] || dotnet tool install Aspire.Cli --version 17.0.0 --tool-path "$tools/bin"
         ;;
     release)

@@ -22,17 +22,20 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build the previous release
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
           global-json-file: global.json
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v7
+        with:
+          node-version-file: package.json
+      - uses: mamba-org/setup-micromamba@v3
       # The tests create network namespaces and control groups, which needs root.
       - run: sudo --preserve-env env "PATH=$PATH" tests/setup.sh ${{ matrix.tier }}
       - run: sudo --preserve-env env "PATH=$PATH" ./test.sh ${{ matrix.tier }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: test-results-${{ matrix.tier }}
@@ -43,8 +46,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-dotnet@v6
         with:
           global-json-file: global.json
       - run: dotnet run -c Release --project tests/Pinyon.Simulation.Tests -- seeds 10000

@@ -9,7 +9,8 @@ namespace Pinyon.Architecture.Tests;
 /// </remarks>
 internal sealed class SourceTree
 {
-    private static readonly string[] BuildOutputs = ["bin", "obj", "artifacts", "TestResults", ".git", ".vs", ".idea"];
+    private static readonly string[] BuildOutputs =
+        ["bin", "obj", "artifacts", "node_modules", "TestResults", ".git", ".vs", ".idea"];
 
     private static readonly Lazy<SourceTree> Lazily = new(() => new SourceTree(FindRoot()));
 

@@ -11,12 +11,19 @@ public sealed class ClientScriptTests(SharedClusters clusters)
     internal static readonly string Scripts =
         Path.Combine(RunScript.Root, "tests", "Pinyon.Cluster.Tests", "RedisClients");
 
-    /// <summary>The environment into which tests/setup.sh installs the clients for Python and JavaScript.</summary>
+    /// <summary>The environment into which tests/setup.sh installs the clients for Python.</summary>
     private static readonly string Clients = Path.Combine(RunScript.Root, "artifacts", "test-tools", "redis-clients");
 
     private static readonly string Python = Path.Combine(Clients, "bin", "python");
 
-    private static readonly string Node = Path.Combine(Clients, "bin", "node");
+    private static string Node
+    {
+        get
+        {
+            Tier.Require(Directory.Exists(Path.Combine(RunScript.Root, "node_modules")), "npm install has not run");
+            return "node";
+        }
+    }
 
     [Theory]
     [InlineData(Deployment.ThreeNodes, "2")]
@@ -93,7 +100,7 @@ public sealed class ClientScriptTests(SharedClusters clusters)
         // With "timeout", a script that hangs fails with its output.
         await Tool.RunAsync("timeout",
         [
-            "50", "env", $"NODE_PATH={Path.Combine(Clients, "node_modules")}", .. trust,
+            "50", "env", .. trust,
             Tier.RequireProgram(interpreter), Path.Combine(Scripts, script), .. arguments,
             cluster.GetUrl(0, clusterMode), cluster.GetUrl(cluster.LastNode, clusterMode),
         ]);

@@ -4,6 +4,7 @@
 
 const assert = require("node:assert/strict");
 const { after, before, beforeEach, test } = require("node:test");
+const { RedisStore } = require("connect-redis");
 const { createClient } = require("redis");
 
 const clients = process.argv.slice(2).map((url) => createClient({ url }));
@@ -11,8 +12,6 @@ const expiringIn = (seconds) => ({ cookie: { expires: new Date(Date.now() + seco
 let store, other;
 
 before(async () => {
-  // The package is only an ES module, and "import" does not search NODE_PATH.
-  const { RedisStore } = await import(`${process.env.NODE_PATH}/connect-redis/dist/connect-redis.js`);
   await Promise.all(clients.map((client) => client.connect()));
   [store, other] = clients.map((client) => new RedisStore({ client }));
 });
