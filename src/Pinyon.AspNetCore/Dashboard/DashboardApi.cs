@@ -28,7 +28,7 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
     private readonly ReportLimiter _analysisLimiter = new(time);
     private readonly long _startTimestamp = time.GetTimestamp();
 
-    /// <summary>A warning about the configuration, which the dashboard shows after the node's problems.</summary>
+    /// <summary>A warning about the configuration, which the banner shows while the node has no problem.</summary>
     public string? Warning { get; init; }
 
     /// <summary>The notices of the application's dependency tracking, or null in a server.</summary>
@@ -46,8 +46,9 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
             state["seconds"] = time.GetElapsedTime(_startTimestamp).TotalSeconds;
             state["restApi"] = restApiUrl;
             state["status"] = health.Status;
-            string? problem = Warning is null ? health.Problem : $"{health.Problem} {Warning}".TrimStart();
-            state["problem"] = user.SeesNode ? problem : null;
+            HealthProblem[] problems = [.. health.Problems];
+            state["problem"] = user.SeesNode ? problems.FirstOrDefault()?.Message ?? Warning : null;
+            state["isFailing"] = problems is [var worst, ..] && HealthProblem.IsSevere(worst.Code);
             state["notices"] = DashboardReports.ToJson(user.SeesNode ? Notices?.Counts ?? [] : []);
             state["shortLives"] = DashboardReports.ListShortLives(user.SeesNode ? Notices?.ShortLives ?? [] : []);
             return state.ToJsonString();

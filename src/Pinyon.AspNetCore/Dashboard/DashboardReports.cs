@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -31,6 +32,10 @@ internal static class DashboardReports
             ["members"] = ToJsonArray(node.Api.Membership.Current.Members
                 .Where(member => member.State is not MemberState.Left && IsMember(member, node))
                 .Select(member => ToJson(member, node, user))),
+            ["lost"] = ToJsonArray(
+                (report.LostAddresses ?? ReadOnlyDictionary<string, string>.Empty)
+                .Select(lost => DescribeLost(lost.Key, lost.Value, user))),
+            ["awaitedSize"] = report.AwaitedClusterSize,
             ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals))),
             ["lookupGroups"] = ListLookupGroups(node.Api.Groups.Names, user),
             ["migration"] = ToJson(report.Migration, user),
@@ -42,7 +47,8 @@ internal static class DashboardReports
     {
         JsonNode json = JsonSerializer.SerializeToNode(analysis, AnalysisJsonContext.Default.AnalysisReport)!;
         json["seesNodes"] = user.SeesNode;
-        json["lostMembers"] = ToJsonArray(cluster.LostMembers.Select(name => (JsonNode)name));
+        json["lost"] =
+            ToJsonArray(cluster.LostMembers.Select(name => DescribeLost(name, cluster.FindLostAddress(name), user)));
         json["lookupGroups"] = ListLookupGroups(
             cluster.Members.SelectMany(member => member.Report?.Groups ?? []).Select(group => group.Name), user);
         json["hotKeys"] = ToJsonArray(analysis.Groups
@@ -122,12 +128,20 @@ internal static class DashboardReports
         ["state"] = node.Api.Reports.DescribeState(member),
     };
 
+    private static JsonObject DescribeLost(string name, string? address, DashboardPermissions user) => new()
+    {
+        ["name"] = name,
+        ["address"] = user.SeesNode ? address ?? "" : "",
+        ["state"] = "lost",
+    };
+
     private static JsonObject ToJson(string name, GroupTotals group) => new()
     {
         ["name"] = name,
         ["reads"] = group.Gets,
         ["writes"] = group.Writes,
         ["loads"] = group.Loads,
+        ["failed"] = group.Failures,
         ["entries"] = group.Entries,
         ["evicted"] = group.Evictions,
         ["bytes"] = group.UsedBytes,

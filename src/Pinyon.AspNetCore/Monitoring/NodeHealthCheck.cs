@@ -47,8 +47,9 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         }
     }
 
-    /// <inheritdoc cref="NodeHealth.FindProblems"/>
-    public IEnumerable<HealthProblem> Problems => node.Api.Health.FindProblems();
+    /// <summary>The degraded states that an operator should investigate, the worst first.</summary>
+    public IEnumerable<HealthProblem> Problems =>
+        node.Api.Health.FindProblems().OrderByDescending(problem => HealthProblem.GetSeverity(problem.Code));
 
     private bool IsHostStarting => lifetime is { ApplicationStarted.IsCancellationRequested: false };
 

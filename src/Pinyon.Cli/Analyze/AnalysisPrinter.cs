@@ -11,13 +11,15 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
     // The length of each list of keys. The JSON output has the complete lists.
     private const int MaxKeys = 5;
 
-    private static readonly (string Name, string Title, Func<MissCounts, long> Count)[] Causes =
+    private static readonly (string Name, string Title, Func<TrafficSummary, long> Count)[] Causes =
     [
-        ("expired", "EXPIRED", misses => misses.Expired),
-        ("evicted", "EVICTED", misses => misses.Evicted),
-        ("deleted", "DELETED", misses => misses.Deleted),
-        ("invalidated", "INVAL.", misses => misses.Invalidated),
-        ("no record", "NO RECORD", misses => misses.NoRecord),
+        ("expired", "EXPIRED", traffic => traffic.Misses.Expired),
+        ("evicted", "EVICTED", traffic => traffic.Misses.Evicted),
+        ("deleted", "DELETED", traffic => traffic.Misses.Deleted),
+        ("invalidated", "INVAL.", traffic => traffic.Misses.Invalidated),
+        ("dropped after an outage", "DROPPED", traffic => traffic.Misses.Dropped),
+        ("owner changed", "NEW OWNER", traffic => traffic.Misses.OwnerChanged),
+        ("no record", "NO RECORD", traffic => traffic.Misses.NoRecord),
     ];
 
     public void Print(AnalysisReport report)
@@ -83,7 +85,7 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
     {
         string title = finding.Group is null ? finding.Code : $"{finding.Code} in group {finding.Group}";
         console.WriteLine();
-        PrintText("* ", new StyledText(title, Color.Olive));
+        PrintText("* ", new StyledText(title, finding.Severe ? Color.Red : Color.Olive));
         PrintText("  ", finding.Message);
         PrintText(StyledText.Bold("  Next: "), finding.NextStep);
     }
@@ -108,11 +110,17 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
     {
         TrafficSummary traffic = report.Traffic;
         PrintField("Traffic", DescribeReads(traffic));
-        if (traffic.Hits < traffic.Reads)
+        if (traffic.FailedReads > 0)
+        {
+            string count = FormatCount(traffic.FailedReads, traffic.Estimated);
+            PrintField("Failed", new StyledText($"{FormatShare(traffic.FailedReads, traffic)} ({count})", Color.Red));
+        }
+
+        if (traffic.Hits + traffic.FailedReads < traffic.Reads)
         {
             PrintField("Misses", string.Join(", ", Causes
-                .Where(cause => cause.Count(traffic.Misses) > 0)
-                .Select(cause => $"{FormatShare(cause.Count(traffic.Misses), traffic)} {cause.Name}")));
+                .Where(cause => cause.Count(traffic) > 0)
+                .Select(cause => $"{FormatShare(cause.Count(traffic), traffic)} {cause.Name}")));
         }
 
         PrintField("History", $"reaches back {FormatSeconds(report.HistorySeconds)}; older removals have no record");
@@ -161,8 +169,9 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
             Column("READS", row => FormatCount(row.Traffic.Reads, row.Traffic.Estimated)),
             Column("HITS", row => FormatShare(row.Traffic.Hits, row.Traffic)),
             .. Causes
-                .Where(cause => cause.Count(group.Traffic.Misses) > 0)
-                .Select(cause => Column(cause.Title, row => FormatShare(cause.Count(row.Traffic.Misses), row.Traffic))),
+                .Append((Name: "failed", Title: "FAILED", Count: traffic => traffic.FailedReads))
+                .Where(cause => cause.Count(group.Traffic) > 0)
+                .Select(cause => Column(cause.Title, row => FormatShare(cause.Count(row.Traffic), row.Traffic))),
         ];
         PrintTable(
             [.. group.Patterns.Where(row => row.Traffic.Reads > 0).OrderByDescending(row => row.Traffic.Reads)], reads);

@@ -54,6 +54,8 @@ internal sealed class ExplainCommand()
             { CachedAsNotFound: true } => "none: cached as not found at the origin",
             { MissCause: null } => "none",
             { MissCause: "no_record" } => $"none: no record in the last {time}",
+            { MissCause: "dropped" } => $"none: dropped after an outage about {time} ago",
+            { MissCause: "owner_changed" } => $"none: its owner failed about {time} ago, and left no copy",
             _ => $"none: {report.MissCause} about {time} ago",
         };
     }

@@ -21,7 +21,10 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         ForOwner = 8,
         Patches = 16,
         Validator = 32,
+
+        /// <summary>The marks of protocol 3.</summary>
         All = 63,
+        Dropped = 64,
     }
 
     public override PeerEntryState? Read(ref MessageReader message)
@@ -31,6 +34,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         var state = new PeerEntryState(version)
         {
             IsRemoved = marks.HasFlag(Marks.Removed),
+            IsDropped = marks.HasFlag(Marks.Dropped),
             IsNegative = marks.HasFlag(Marks.Negative),
             IsProvisional = marks.HasFlag(Marks.Provisional),
             IsForOwner = marks.HasFlag(Marks.ForOwner),
@@ -43,7 +47,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         };
         bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
         if (version == 0 || hasNegativeDuration || state.Frequency > AccessFrequency.Repeatedly) return null;
-        if (marks > Marks.All) return null;
+        if (marks > (Marks.All | Marks.Dropped)) return null;
         if (state.Validator is { } validator && !LoadResult.IsValidValidator(validator)) return null;
         if (!marks.HasFlag(Marks.Patches)) return state;
         return !state.IsRemoved && ReadChain(ref message) is { } chain ? state with { Chain = chain } : null;
@@ -52,6 +56,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
     protected override void Write(PeerEntryState detail, ref MessageWriter message)
     {
         Marks marks = (detail.IsRemoved ? Marks.Removed : Marks.None)
+            | (detail.IsDropped ? Marks.Dropped : Marks.None)
             | (detail.IsNegative ? Marks.Negative : Marks.None)
             | (detail.IsProvisional ? Marks.Provisional : Marks.None)
             | (detail.IsForOwner ? Marks.ForOwner : Marks.None)

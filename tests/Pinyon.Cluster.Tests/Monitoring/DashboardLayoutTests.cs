@@ -88,6 +88,37 @@ public sealed class DashboardLayoutTests(Chromium chromium) : IAsyncDisposable
         await Chromium.ShouldBeAccessibleAsync(page);
     }
 
+    [Theory]
+    [MemberData(nameof(Screens))]
+    public async Task Long_keys_show_the_part_in_which_they_differ(int width, int height)
+    {
+        IPage page = await OpenAsync(width, height);
+        for (int i = 0; i < 12; i++)
+        {
+            string key = $"catalog:{new string('w', 70)}:§{i % 3}:{new string('w', 30)}";
+            await _web.Group.GetAsync(key, Cancellation);
+            await _web.Group.SetAsync($"stored-{key}", new CacheValue("nut"u8.ToArray()), Cancellation);
+        }
+
+        await Expect(page.Locator("#missed-keys button")).ToHaveCountAsync(3);
+        await page.Locator("#missed-keys").ScrollIntoViewIfNeededAsync();
+
+        // A character that is cut off is not the element at its own position.
+        bool[] areVisible = await page.Locator("#missed-keys button").EvaluateAllAsync<bool[]>("""
+            buttons => buttons.map(button => {
+                const texts = document.createTreeWalker(button, NodeFilter.SHOW_TEXT);
+                while (!texts.nextNode().data.includes("§"));
+                const text = texts.currentNode, digit = new Range();
+                digit.setStart(text, text.data.indexOf("§") + 1);
+                digit.setEnd(text, text.data.indexOf("§") + 2);
+                const { right, top, bottom } = digit.getBoundingClientRect();
+                return document.elementFromPoint(right + 8, (top + bottom) / 2) === text.parentElement;
+            })
+            """);
+        areVisible.ShouldBe([true, true, true]);
+        await Chromium.ShouldBeAccessibleAsync(page);
+    }
+
     private static async Task<float> BottomOfAsync(ILocator element)
     {
         var box = (await element.BoundingBoxAsync())!;

@@ -184,6 +184,8 @@ internal sealed record MessageKind(
         byte[] oneByteAtOffsetSix = [6, 0, 0, 0, 1, 0, 0, 0, 7];
         var state = new PeerEntryState(1) { Chain = new PeerPatchChain(8, 3, [new(4, 5, oneByteAtOffsetSix)]) };
         yield return new(PeerOperation.Replicate, "g", header, [item with { State = state }]);
+        state = new PeerEntryState(1) { IsRemoved = true, IsDropped = true };
+        yield return new(PeerOperation.Replicate, "g", header, [item with { State = state }]);
         yield return new(PeerOperation.Get, "g", header, [item with { ReadOptions = new(Start: ^1) }]);
 
         var frame = new ByteWriter();

@@ -81,7 +81,7 @@ public sealed class PatternTableTests
     public void KeysAreShownEscapedAndShortened()
     {
         KeyFormatter.Format([.. "é\u001b"u8, 0xff]).ShouldBe(@"é\x1b\xff");
-        KeyFormatter.Format(Encoding.ASCII.GetBytes(new string('k', 500))).ShouldBe($"{new string('k', 128)}…");
+        KeyFormatter.Format(Encoding.ASCII.GetBytes(new string('k', 500))).ShouldMatch("^k{66}…[0-9a-f]{8}…k{48}$");
     }
 
     private string CreateWord() => _random.GetString("abcdefghijklmnopqrstuvwxyz", 8);

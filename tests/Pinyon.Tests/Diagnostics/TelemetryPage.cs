@@ -27,7 +27,7 @@ internal static class TelemetryPage
         | `pinyon.group` | The group's name, or `unknown` if this node has no such group. |
         | `pinyon.operation` | The timed operation, such as `get` or `set`. |
         | `pinyon.result` of durations | The outcome, such as "found", "not_found", "stored" or "owner_unreachable". |
-        | `pinyon.result` of reads | "hit", "expired", "evicted", "deleted", "invalidated" or "no_record". |
+        | `pinyon.result` of reads | "hit", "failed", or the [cause of a miss](../operate/troubleshooting.md#misses). |
         | `pinyon.result` of audits | "fresh" or "stale". |
         | `pinyon.pattern` | A [configured key pattern](../operate/monitoring.md#key-patterns), or `*`. |
         | `pinyon.state`, `pinyon.type` | The state of a link, and the type of a connection to the peer port. |

@@ -12,8 +12,16 @@ const CAUSES = [
     { field: "evicted", label: "evicted", tone: "tone-4" },
     { field: "deleted", label: "deleted", tone: "tone-5" },
     { field: "invalidated", label: "invalidated", tone: "tone-3" },
+    { field: "dropped", label: "dropped", tone: "tone-7" },
+    { field: "ownerChanged", label: "owner changed", tone: "tone-6" },
     { field: "noRecord", label: "no record", tone: "tone-none" },
 ];
+
+// The causes that only an outage has, and that are listed only when they occur.
+const OUTAGE_NOTES = {
+    dropped: "“Dropped” entries were discarded after an outage, because a delete could not be ruled out.",
+    ownerChanged: "“Owner changed” means that the key’s owner failed, and that the new owner had no copy.",
+};
 
 const estimate = (text, isEstimated = true) => isEstimated && text !== "–" ? `≈${text}` : text;
 const totalOf = misses => sum(Object.values(misses));
@@ -27,7 +35,8 @@ export function showAnalysis(report) {
 
 function showScope({ members, dotnetClients, missingMembers, missingDotnetClients, windowSeconds }) {
     const clients = dotnetClients > 0 ? ` and ${counted(dotnetClients, ".NET client")}` : "";
-    show("scope", `${counted(members, "member")}${clients} · last ${windowSeconds} s · ≈ marks an estimate`);
+    const sources = `From ${counted(members, "member")}${clients}`;
+    show("scope", `${sources} · last ${windowSeconds} s · ≈ marks an estimate`);
     const missing = missingMembers.map(visible);
     if (missingDotnetClients > 0) missing.push(counted(missingDotnetClients, ".NET client"));
     show("gaps", missing.length > 0 ? `These figures are incomplete: ${missing.join(", ")} did not reply.` : "");
@@ -35,8 +44,8 @@ function showScope({ members, dotnetClients, missingMembers, missingDotnetClient
 
 /** Shows the findings at the top of the page. Without findings, one line of the analysis says so. */
 function showFindings(report) {
-    const rows = report.findings.map(({ code, group, message, nextStep }) => element("li",
-        group ? "finding of-group" : "finding",
+    const rows = report.findings.map(({ code, group, message, nextStep, severe }) => element("li",
+        `finding ${group ? "of-group" : ""} ${severe ? "severe" : ""}`,
         element("div", "",
             element("h3", "", code[0].toUpperCase() + code.slice(1).replaceAll("_", " ")),
             " ",
@@ -59,6 +68,7 @@ function showFindings(report) {
 function describeNoFindings({ members, missingMembers, traffic }) {
     if (members === 0) return { title: "Findings", note: "No member replied", isCalm: false };
     if (missingMembers.length > 0) return { title: "No findings", note: "At the members that replied", isCalm: false };
+    if (traffic.failedReads > 0) return { title: "No findings", note: "But reads failed recently", isCalm: false };
     const note = traffic.reads > 0 ? "The causes of misses are below" : "No recent reads";
     return { title: "No findings", note, isCalm: true };
 }
@@ -70,12 +80,13 @@ function showAudit({ groups }) {
 }
 
 function showTotals({ traffic, requestLatency, loadLatency }) {
-    const { reads, hits, loads, avoidedLoads, savedLoadMs, estimated } = traffic;
+    const { reads, hits, failedReads, loads, avoidedLoads, savedLoadMs, estimated } = traffic;
     const hasFigures = [reads, loads, requestLatency, loadLatency].some(Boolean);
     byId("totals").hidden = !hasFigures;
     byId("no-totals").hidden = hasFigures;
     showFigure("ratio", estimate(percent(hits / reads), estimated),
         reads > 0 ? `of ${counted(reads, "read")}, including L1` : "No recent reads");
+    show("failed-reads", failedReads > 0 ? `${estimate(counted(failedReads, "read"), estimated)} failed` : "");
     showFigure("avoided", estimate(percent(avoidedLoads / (avoidedLoads + loads)), estimated),
         loads > 0 ? `${counted(loads, "load")} reached the origin` : "No recent loads");
     showFigure("saved", estimate(milliseconds(savedLoadMs)),
@@ -99,10 +110,12 @@ function showMisses({ traffic: { misses, estimated }, historySeconds }) {
     const note = total > 0 ? estimate(counted(total, "miss", "misses"), estimated) : "No recent misses";
     showPanel("misses", total === 0, note);
     show("miss-bar", causeBar(misses, total));
-    show("causes", ...CAUSES.map(({ field, label, tone }) =>
+    const listed = CAUSES.filter(({ field }) => misses[field] > 0 || !(field in OUTAGE_NOTES));
+    show("causes", ...listed.map(({ field, label, tone }) =>
         element("div", tone, element("dt", "", label), element("dd", "", percent(misses[field] / total)))));
     show("history", `The history of removals reaches back ${duration(historySeconds)}. `
-        + "“No record” means that the key was not cached in that time.");
+        + "“No record” means that the key’s owner knows no removal in that time. "
+        + listed.map(({ field }) => OUTAGE_NOTES[field] ?? "").filter(Boolean).join(" "));
 }
 
 /** Returns a bar in which the misses of each cause fill their share of the total. */
@@ -127,7 +140,7 @@ function showPatterns({ groups }) {
 }
 
 function patternRow(row, totalBytes) {
-    const { group, traffic: { reads, hits, misses, savedLoadMs, estimated } } = row;
+    const { group, traffic: { reads, hits, misses, failedReads, savedLoadMs, estimated } } = row;
     const mainCause = CAUSES.reduce((a, b) => misses[b.field] > misses[a.field] ? b : a);
     const audits = row.audits > 0 ? `${rate(row.staleAudits)} of ${rate(row.audits)}` : "–";
     return element("tr", "",
@@ -136,7 +149,8 @@ function patternRow(row, totalBytes) {
             element("span", "number", estimate(rate(totalOf(misses)), estimated)),
             element("span", "note", totalOf(misses) > 0 ? mainCause.label : ""))),
         number(estimate(percent(hits / reads), estimated)),
-        number(estimate(rate(reads), estimated)),
+        number(estimate(rate(reads), estimated),
+            failedReads > 0 ? element("p", "severe", `${estimate(rate(failedReads), estimated)} failed`) : ""),
         element("td", "", element("div", "gauge", bar(row.bytes / totalBytes),
             estimate(bytes(row.bytes), group.memoryEstimated))),
         number(estimate(rate(row.entries), group.memoryEstimated)),

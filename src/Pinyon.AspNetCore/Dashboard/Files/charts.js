@@ -8,19 +8,27 @@ const SPANS = [60, 120, 300, 600];
 // If two samples are further apart than this many seconds, the curves show a gap between them.
 const MAX_SAMPLE_GAP = 20;
 const LABEL_WIDTH = 52;
-const TONES = { reads: "tone-0", writes: "tone-3", loads: "tone-2" };
+const TONES = { reads: "tone-0", writes: "tone-3", loads: "tone-2", failed: "tone-bad" };
 const COUNTERS = Object.keys(TONES);
+
+/** For how long after a failed request the page says that requests fail. */
+export const RECENT_SECONDS = 10;
 
 let last = null;
 let history = [];
 
 export function showTraffic({ name, seconds, groups, members }) {
-    const totals = Object.fromEntries(COUNTERS.map(counter => [counter, sum(groups.map(group => group[counter]))]));
+    const totalOf = counter => sum(groups.map(group => group[counter] ?? 0)); // An older node counts no failures.
+    const totals = Object.fromEntries(COUNTERS.map(counter => [counter, totalOf(counter)]));
     record({ name, seconds, up: members.filter(isUp).length, ...totals });
     const now = history.at(-1) ?? {};
     for (const counter of COUNTERS) show(counter, rate(now[counter]));
+    byId("failed").classList.toggle("severe", now.failed > 0);
     drawChart();
 }
+
+export const countRecentFailures = () =>
+    sum(history.filter(point => last.seconds - point.seconds < RECENT_SECONDS).map(point => point.failures));
 
 function record(next) {
     const isSameProcess = last?.name === next.name && ["seconds", ...COUNTERS].every(key => next[key] >= last[key]);
@@ -28,7 +36,8 @@ function record(next) {
         const step = next.seconds - last.seconds;
         const rates = Object.fromEntries(COUNTERS.map(counter =>
             [counter, step > MAX_SAMPLE_GAP ? NaN : (next[counter] - last[counter]) / step]));
-        history.push({ seconds: next.seconds, change: next.up - last.up, ...rates });
+        const failures = step > RECENT_SECONDS ? 0 : next.failed - last.failed;
+        history.push({ seconds: next.seconds, change: next.up - last.up, failures, ...rates });
     }
 
     history = history.filter(point => isSameProcess && next.seconds - point.seconds <= SPANS.at(-1));
@@ -52,7 +61,8 @@ export function drawChart() {
         shape("path", { class: "rule", d: `M${left} ${y(value)}H${width}` }),
         shape("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, short(value)),
     ]);
-    const curves = Object.entries(TONES).flatMap(([series, tone]) => runsOf(series).flatMap(run => {
+    const drawn = Object.entries(TONES).filter(([series]) => series !== "failed" || valuesOf(series).some(Boolean));
+    const curves = drawn.flatMap(([series, tone]) => runsOf(series).flatMap(run => {
         const d = `M${run.map(point => `${x(point)} ${y(point[series]).toFixed(1)}`).join(" ")}h0`;
         return [
             shape("path", { class: `area ${tone}`, d: `${d}V${bottom}H${x(run[0])}z` }),

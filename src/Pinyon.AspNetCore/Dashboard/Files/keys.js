@@ -5,10 +5,15 @@ import { bar, byId, bytes, element, named, rate, show, showPanel, visible } from
 
 const MAX_LISTED_KEYS = 6;
 
+// The analysis replaces the middle of a long key with a hash (its end, in older nodes), and writes some bytes as \xNN.
+const ALTERED = /…[0-9a-f]{8}…|…$|\\x[0-9a-f]{2}/;
+
+/** How many characters stay visible before the first one in which a key differs from the others in its list. */
+const CONTEXT_LENGTH = 4;
+
 export function showKeyLists({ groups, hotKeys }) {
-    // The analysis ends a shortened key with "…", and writes an unprintable byte as \xNN.
     const keysOf = list => groups.flatMap(group =>
-        group[list].map(item => ({ ...item, group: group.name, isExact: !/…$|\\x[0-9a-f]{2}/.test(item.key) })));
+        group[list].map(item => ({ ...item, group: group.name, isExact: !ALTERED.test(item.key) })));
     const scanned = Math.min(...groups.map(group => group.scannedPercent));
     const progress = scanned < 100 ? `${scanned}% scanned so far` : null;
     showList("missed-keys", keysOf("missedKeys"), "misses", rate,
@@ -16,7 +21,7 @@ export function showKeyLists({ groups, hotKeys }) {
     showList("hot-keys", hotKeys.filter(hot => hot.rate >= .5), "rate", rate,
         { note: "Reads per second, without L1", emptyNote: "No key is read frequently" });
     showList("largest-keys", keysOf("largestKeys"), "bytes", bytes,
-        { note: progress ?? "Key, value and tags", emptyNote: progress ?? "No entries" });
+        { note: progress ?? "Key, value and tags", emptyNote: progress ?? "No readable entries" });
 }
 
 /** Lists the keys that have the highest values in the given field. */
@@ -26,15 +31,28 @@ function showList(id, items, field, format, { note, emptyNote }) {
     if (isPointedAt || byId(id).matches(":focus-within")) return showPanel(id, false, "Paused while you choose");
     const top = items.sort((a, b) => b[field] - a[field]).slice(0, MAX_LISTED_KEYS);
     const rows = top.map(item => element("li", "",
-        buttonOf(item),
+        buttonOf(item, top.map(({ key }) => key)),
         item.cause ? element("span", "note", item.cause.replace("_", " ")) : bar(item[field] / top[0][field]),
         element("span", "number", format(item[field]))));
     show(id, ...rows);
     showPanel(id, rows.length === 0, rows.length > 0 ? note : emptyNote);
 }
 
-function buttonOf({ group, key, isExact }) {
-    const button = element("button", "", named(key, "key"), " ", named(group, "note"));
+/** Splits a key where it begins to differ from all others. The style sheet cuts off each part separately. */
+function splitAtDifference(key, keys) {
+    const characters = [...visible(key)];
+    const differences = keys.filter(other => other !== key).map(other => [...visible(other)]).map(other => {
+        const index = characters.findIndex((character, i) => character !== other[i]);
+        return index < 0 ? characters.length : index;
+    });
+    const start = Math.max(0, Math.max(0, ...differences) - CONTEXT_LENGTH);
+    return [characters.slice(0, start).join(""), characters.slice(start).join("")];
+}
+
+function buttonOf({ group, key, isExact }, keys) {
+    const [shared, distinct] = splitAtDifference(key, keys);
+    const parts = [element("span", "shared", shared), element("span", "distinct", distinct)];
+    const button = element("button", "", element("bdi", "key", ...parts), " ", named(group, "note"));
     button.value = key;
     button.disabled = !isExact;
     button.title = visible(key) + (isExact ? "" : "\nThis key is too long to show, or is not text.");

@@ -12,6 +12,8 @@ const REMOVALS = {
     evicted: "It was evicted to make space",
     deleted: "It was deleted",
     invalidated: "It was invalidated by a tag, a prefix or a clear",
+    dropped: "Nobody is known to have deleted it, but it was dropped after an outage",
+    owner_changed: "Its owner failed, and a node without a copy of its entries took over",
 };
 
 let restApi = "";

@@ -2,7 +2,7 @@
 
 import { showAnalysis } from "./analysis.js";
 import { request } from "./api.js";
-import { drawChart, showTraffic } from "./charts.js";
+import { countRecentFailures, drawChart, RECENT_SECONDS, showTraffic } from "./charts.js";
 import { Feed, isPaused, togglePause } from "./feed.js";
 import { showKeyLists } from "./keys.js";
 import { offerClusterGroups, offerNodeGroups } from "./lookup.js";
@@ -54,19 +54,29 @@ function showNode(state) {
 
 function showCluster(report) {
     markSignedIn();
-    lostMembers = report.lostMembers ?? [];
+    lostMembers = report.lost ?? [];
     if (shown) showRing(shown, lostMembers);
     for (const part of [showAnalysis, showKeyLists, offerClusterGroups]) part(report);
 }
 
 function showNodeFeed({ error, isStalled, isOutdated, ageNote }) {
     if (error?.isSignedOut || error?.isForbidden) return lock(error);
-    if (isPaused()) showStatus("paused", error?.message ?? shown?.problem ?? "");
-    else if (error) showStatus("offline", `${error.message} Retrying.`);
-    else if (isStalled) showStatus("no reply", "The node has not replied to the latest request yet.");
-    else showStatus(shown && !isOutdated ? shown.status : "connecting", shown?.problem ?? "");
+    const banner = error ? { text: error.message, isSevere: true } : describeWorstProblem();
+    if (isPaused()) showStatus("paused", banner);
+    else if (error) showStatus("offline", { text: `${error.message} Retrying.`, isSevere: true });
+    else if (isStalled) showStatus("no reply", { text: "The node has not replied to the latest request yet." });
+    else if (!shown || isOutdated) showStatus("connecting", banner);
+    else showStatus(shown.status === "ready" && banner.isSevere ? "failing" : shown.status, banner);
     show("node-age", ageNote);
     byId("node").classList.toggle("outdated", isOutdated);
+}
+
+/** Returns the banner. The findings have the other problems. The count is separate, because it keeps changing. */
+function describeWorstProblem() {
+    const failures = countRecentFailures();
+    const isSevere = failures > 0 || shown?.isFailing;
+    const text = `${isSevere ? "Requests fail here." : ""} ${shown?.problem ?? ""}`.trim();
+    return { text, isSevere, note: failures > 0 ? `${rate(failures)} failed in the last ${RECENT_SECONDS} s` : "" };
 }
 
 function showClusterFeed({ error, isOutdated, ageNote }) {

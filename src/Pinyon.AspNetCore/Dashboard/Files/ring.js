@@ -15,15 +15,20 @@ function toneOf(name) {
     return tones.get(name);
 }
 
-/** Shows a node's state. The members that the analysis reports as lost stay in the table and in the count. */
-export function showRing({ name, members, owners, migration }, lostMembers) {
+/**
+ * Shows a node's state. The members that the node or the analysis reports as lost stay in the table and in the count.
+ * While the node waits for silent members, the count is the one by which it decides, as in its banner.
+ */
+export function showRing({ name, members, owners, migration, lost = [], awaitedSize }, lostElsewhere) {
     const up = members.filter(isUp).map(member => member.name);
-    const lost = lostMembers.filter(each => !members.some(member => member.name === each));
-    const all = [...members, ...lost.map(each => ({ name: each, address: "", state: "lost" }))];
+    const allLost = [...lost, ...lostElsewhere].sort((a, b) => a.name.localeCompare(b.name));
+    const byName = Map.groupBy([...members, ...allLost], member => member.name);
+    const all = [...byName.values()].map(([first]) => first);
+    const size = Math.max(awaitedSize ?? all.length, up.length);
     show("members", ...all.map(member => rowOf(member, member.name === name, owners)));
     show("spokes", ...spokesOf(owners, up));
-    show("members-up", `${up.length} of ${all.length}`);
-    show("members-up-note", all.length === 1 ? "member is up" : "members are up");
+    show("members-up", `${up.length} of ${size}`);
+    show("members-up-note", size === 1 ? "member is up" : "members are up");
     show("moving", migration.importing + migration.migrating > 0 ? "Slots are migrating" : "No slots are migrating");
     showFacts("migration", {
         Importing: whole(migration.importing),

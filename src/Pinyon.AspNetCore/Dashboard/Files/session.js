@@ -19,7 +19,7 @@ export function lock(error) {
     // The new page is refused in turn, and says why. An application sends the browser to its own sign-in page.
     if (hasData) return startOver();
 
-    showStatus("locked", hasToken() || !error.needsToken ? error.message : "");
+    showStatus("locked", { text: hasToken() || !error.needsToken ? error.message : "" });
     forgetToken();
     for (const id of ["pause", "sign-out", "node", "overview"]) byId(id).hidden = true;
     byId("sign-in").hidden = !error.needsToken;

@@ -35,10 +35,13 @@ export function showPanel(id, isEmpty, note) {
     if (shownNote.textContent !== note) shownNote.textContent = note;
 }
 
-export function showStatus(status, problem = "") {
-    show("status", status);
-    show("problem", visible(problem));
-    byId("status").className = `state ${status.replace(" ", "-")}`;
+export function showStatus(status, { text = "", note = "", isSevere = false } = {}) {
+    show("status", status.replace("_", " "));
+    byId("status").className = `state ${status.replace(/[ _]/, "-")}`;
+    if (!byId("banner")) return; // The session has ended.
+    show("problem", visible(text));
+    show("problem-note", note);
+    byId("banner").className = text ? `warning ${isSevere ? "severe" : ""}` : "";
 }
 
 /** Shows pairs of a name and a text. The caller passes untrusted parts of the texts through visible(). */

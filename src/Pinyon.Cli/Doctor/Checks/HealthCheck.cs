@@ -34,7 +34,7 @@ internal static class HealthCheck
         {
             NodeProblem problem = members.Key;
             string prefix = problem.Code is HealthProblem.CrashLoop ? "" : $"On {Format.Names(members)}: ";
-            Severity severity = problem.Code is HealthProblem.RefusedUpdates ? Severity.Error : Severity.Warning;
+            Severity severity = HealthProblem.IsSevere(problem.Code) ? Severity.Error : Severity.Warning;
             yield return new Finding(severity, prefix + problem.Message, HealthProblem.GetFix(problem.Code));
         }
     }

@@ -109,6 +109,7 @@ internal static class ReportMapper
         Writes = totals.Writes,
         Loads = totals.Loads,
         LoadErrors = totals.LoadErrors,
+        Failures = totals.Failures,
         Evictions = totals.Evictions,
         Entries = totals.Entries,
         UsedBytes = totals.UsedBytes,

@@ -20,6 +20,9 @@ internal sealed record GroupCounts
     [Description("The number of loads that failed or timed out.")]
     public required long LoadErrors { get; init; }
 
+    [Description("The number of keys whose operation failed because the cache was unreachable, overloaded or slow.")]
+    public long Failures { get; init; }
+
     [Description("The number of entries that were evicted to free memory.")]
     public required long Evictions { get; init; }
 

@@ -20,7 +20,7 @@ internal sealed record KeyReport
     [Description("Whether the owner has an entry for the key.")]
     public required bool Found { get; init; }
 
-    [Description("Why the key has no entry: expired, evicted, deleted, invalidated or no_record.")]
+    [Description("Why it is missing: expired, evicted, deleted, invalidated, dropped, owner_changed or no_record.")]
     public string? MissCause { get; init; }
 
     [Description("Roughly how long ago the entry was removed. For no_record, how far back the owner remembers.")]

@@ -14,7 +14,7 @@ internal sealed record NodeInfo
     [Description("The newest version of the peer protocol that the node speaks. Absent for version 2.")]
     public int? Protocol { get; init; }
 
-    [Description("One of waiting, joining, ready, draining and separated, as in the readiness probe.")]
+    [Description("One of waiting, joining, ready, cut_off, draining and separated, as in the readiness probe.")]
     public required string Status { get; init; }
 
     [Description("Why the node is not ready. Absent if it is ready.")]

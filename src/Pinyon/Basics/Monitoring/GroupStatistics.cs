@@ -43,6 +43,12 @@ public readonly record struct GroupStatistics
     /// </summary>
     public long PeerErrors { get; init; }
 
+    /// <summary>
+    /// The number of keys for which an operation of a caller on this node failed, because the cache was unreachable,
+    /// overloaded or too slow. It excludes the errors of loaders, and values that the cache rejects.
+    /// </summary>
+    public long Failures { get; init; }
+
     /// <summary>The number of keys that other members requested from this node.</summary>
     public long ServerRequests { get; init; }
 

@@ -4,7 +4,7 @@ namespace Pinyon.Monitoring;
 public enum MissCause
 {
     /// <summary>
-    /// The key's owner remembers no removal. The key was never stored, was removed long ago, or had another owner then.
+    /// The key's owner remembers no removal. The key was never stored, or was removed long ago or at an earlier owner.
     /// </summary>
     NoRecord,
 
@@ -19,4 +19,13 @@ public enum MissCause
 
     /// <summary>A caller has removed one of the entry's tags or a prefix of its key, or cleared its group.</summary>
     Invalidated,
+
+    /// <summary>Pinyon dropped the entry after an outage, because it could not rule out a delete meanwhile.</summary>
+    Dropped,
+
+    /// <summary>
+    /// The key's owner failed in the last ten minutes, and the new owner had no copy of its entries. If the key was
+    /// cached then, its entry was lost.
+    /// </summary>
+    OwnerChanged,
 }

@@ -61,6 +61,9 @@ internal sealed record AnalysisFinding
 
     [Description("What to do about it.")]
     public required string NextStep { get; init; }
+
+    [Description("Whether the problem makes requests fail.")]
+    public bool Severe { get; init; }
 }
 
 /// <summary>The reads and loads of some keys.</summary>
@@ -72,8 +75,11 @@ internal sealed record TrafficSummary
     [Description("The reads that an owner, a near cache or an L1 cache served, including cached not-founds.")]
     public required long Hits { get; init; }
 
-    [Description("The other reads, by cause.")]
+    [Description("The reads that found no entry, by cause.")]
     public required MissCounts Misses { get; init; }
+
+    [Description("The reads that failed without reaching an owner, for example on a node that is cut off.")]
+    public long FailedReads { get; init; }
 
     [Description("The number of keys for which a loader or factory ran.")]
     public required long Loads { get; init; }
@@ -103,7 +109,13 @@ internal sealed record MissCounts
     [Description("Misses of a key that was removed by a tag, by a prefix or by clearing its group.")]
     public required long Invalidated { get; init; }
 
-    [Description("Misses of a key that was not cached within historySeconds.")]
+    [Description("Misses of a key that was dropped after an outage, because a delete could not be ruled out.")]
+    public long Dropped { get; init; }
+
+    [Description("Misses of a key whose owner failed in the last ten minutes, and whose new owner had no copy.")]
+    public long OwnerChanged { get; init; }
+
+    [Description("Misses of a key of which its owner knows no removal within historySeconds.")]
     public required long NoRecord { get; init; }
 }
 
@@ -179,13 +191,13 @@ internal sealed record PatternAnalysis
 /// <summary>A key that misses frequently.</summary>
 internal sealed record MissedKey
 {
-    [Description("The key, shortened to 128 bytes, with unprintable bytes escaped.")]
+    [Description("The key, with unprintable bytes escaped. Beyond 128 bytes, a hash replaces its middle.")]
     public required string Key { get; init; }
 
     [Description("The number of misses. Some early ones may not be included.")]
     public required long Misses { get; init; }
 
-    [Description("One of expired, evicted, deleted, invalidated and no_record.")]
+    [Description("One of expired, evicted, deleted, invalidated, dropped, owner_changed and no_record.")]
     public required string Cause { get; init; }
 
     [Description("The key kept missing for at least this long without being stored.")]
@@ -195,7 +207,7 @@ internal sealed record MissedKey
 /// <summary>A key with a large entry.</summary>
 internal sealed record LargeKey
 {
-    [Description("The key, shortened to 128 bytes, with unprintable bytes escaped.")]
+    [Description("The key, with unprintable bytes escaped. Beyond 128 bytes, a hash replaces its middle.")]
     public required string Key { get; init; }
 
     [Description("The size of the key, the value and the tags.")]

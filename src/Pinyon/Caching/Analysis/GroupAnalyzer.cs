@@ -40,6 +40,8 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
 
     public ConfiguredPatterns Patterns => patterns;
 
+    public TakeoverHistory Takeovers { get; } = new(history);
+
     private Minute Current => _current ??= new Minute(patterns);
 
     /// <summary>Returns the time that the counters cover: the seconds since the previous minute began.</summary>
@@ -70,9 +72,17 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     /// <param name="key">The key.</param>
     /// <param name="knownCause">The cause, or null to look it up in the history.</param>
     /// <param name="wasCountedAsHit">Whether the key's owner has returned an entry that the caller cannot use.</param>
-    public void RecordMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit = false)
+    /// <param name="slot">The key's slot, if this node has looked the key up as its owner.</param>
+    public void RecordMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit = false, int? slot = null)
     {
-        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit);
+        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit, slot);
+    }
+
+    /// <summary>Counts a read that has failed, and that no owner has counted.</summary>
+    public void RecordFailedRead(ReadOnlySpan<byte> key)
+    {
+        if (!_misses.Selects(_missCount.Increment())) return;
+        lock (_lock) AddLocked(Current.Table.GetRow(key), Tally.FailedReads, _misses.TakeWeight());
     }
 
     /// <summary>Remembers why a key was removed. Takes no lock.</summary>
@@ -215,7 +225,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         }
     }
 
-    private void SampleMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit)
+    private void SampleMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit, int? slot)
     {
         // 1. Find the key's removal, and renew a recent record, so that a key that keeps missing keeps its cause.
         ulong hash = key.Hash ^ _salt;
@@ -223,12 +233,13 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         if (knownCause is null && recent is { } found) history.AllKeys.Add(hash, found);
         bool isTracked = KeyHistory.IsTracked(hash);
         Removal removal = recent ?? (isTracked ? history.TrackedKeys.Find(hash) : null) ?? default;
+        Removal? takeover = removal == default && slot is { } owned ? Takeovers.Find(owned) : null;
 
         lock (_lock)
         {
             long weight = _misses.TakeWeight();
             PatternRow row = Current.Table.GetRow(key.Bytes);
-            bool isFrequent = Current.MissedKeys.Add(key, removal, weight, history.Now);
+            bool isFrequent = Current.MissedKeys.Add(key, takeover ?? removal, weight, history.Now);
 
             // 2. Without a recent record, only a tracked key's cause is known. Assume the same cause for the next
             //    keys of its pattern. A frequently missed key is not typical of its pattern, so it stays out of this.
@@ -240,9 +251,14 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
                 Current.IsSampled |= cause != removal.Cause;
             }
 
+            if (cause is MissCause.NoRecord && takeover is not null) cause = MissCause.OwnerChanged;
+
             // 3. Count the miss. The totals for metrics have each read once, as they cannot take the owner's hit back.
-            if (wasCountedAsHit) row[(Tally)cause] += weight;
-            AddLocked(row, wasCountedAsHit ? Tally.UnusableHits : (Tally)cause, weight);
+            Tally? outage = PatternRow.FindOutageTally(cause);
+            Tally tally = outage is null ? (Tally)cause : Tally.NoRecord;
+            if (wasCountedAsHit) row[tally] += weight;
+            AddLocked(row, wasCountedAsHit ? Tally.UnusableHits : tally, weight);
+            if (outage is { } part) AddLocked(row, part, weight);
         }
     }
 

@@ -66,7 +66,7 @@ internal sealed record GroupSnapshot
 
     private static bool IsCount(long count) => count is >= 0 and < MaxCount;
 
-    // Shortened keys that look the same can be different keys.
+    // Protocol 3 cuts off the end of a long key, so different keys can look the same.
     private static MissedKey Merge(IGrouping<string, MissedKey> same)
     {
         MissedKey most = same.MaxBy(key => key.Misses)!;

@@ -29,6 +29,8 @@ internal sealed class KeyHistory(long budgetBytes)
     // The hashes of recently read keys. A hit on a popular key then causes no CPU cache miss in the large bit table.
     private readonly ulong[] _recentReads = new ulong[RecentReadCount];
 
+    private volatile uint _lastTakeoverAt;
+
     public RemovalTable AllKeys { get; } = new(budgetBytes / MemoryDivisor * 5 / 16);
 
     public RemovalTable TrackedKeys { get; } = new(budgetBytes / MemoryDivisor * 5 / 16);
@@ -43,6 +45,12 @@ internal sealed class KeyHistory(long budgetBytes)
 
     /// <summary>Returns the seconds that have passed since an earlier <see cref="Now"/>, or since the start.</summary>
     public uint GetAge(uint time) => Now - Math.Clamp(time, 1, Now);
+
+    /// <summary>Returns for how many seconds a key that has no record in a table is known to be missing.</summary>
+    public uint GetReach(RemovalTable table) => GetAge(Math.Max(table.CompleteSince, _lastTakeoverAt));
+
+    /// <summary>Records that this node now serves keys of whose past it knows nothing.</summary>
+    public void RecordTakeover() => _lastTakeoverAt = Now;
 
     public void RecordRemoval(ulong hash, MissCause cause)
     {

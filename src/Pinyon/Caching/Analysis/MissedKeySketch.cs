@@ -48,8 +48,7 @@ internal sealed class MissedKeySketch
         }
 
         lowest.Hash = key.Hash;
-        lowest.KeyLength = Math.Min(key.Bytes.Length, lowest.Key.Length);
-        key.Bytes[..lowest.KeyLength].CopyTo(lowest.Key);
+        lowest.KeyLength = KeyFormatter.Shorten(key.Bytes, lowest.Key);
         lowest.Samples = 0;
         lowest.Misses = 0;
         return lowest;
@@ -57,8 +56,7 @@ internal sealed class MissedKeySketch
 
     private sealed class Candidate
     {
-        // The additional byte shows that a key was shortened.
-        public readonly byte[] Key = new byte[KeyFormatter.MaxLength + 1];
+        public readonly byte[] Key = new byte[KeyFormatter.MaxLength];
         public int KeyLength;
         public ulong Hash;
         public long Rank;

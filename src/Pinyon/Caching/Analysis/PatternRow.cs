@@ -23,7 +23,11 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
     public long Misses => Counts.Take(MissTallies.Length).Sum();
 
     [JsonIgnore]
-    public long Reads => Hits + Misses;
+    public long Reads => Hits + Misses + this[Tally.FailedReads];
+
+    /// <summary>The misses of <see cref="MissCause.NoRecord"/>.</summary>
+    [JsonIgnore]
+    public long UnexplainedMisses => Math.Max(this[Tally.NoRecord] - this[Tally.Dropped] - this[Tally.OwnerChanged], 0);
 
     /// <summary>The cause of the last miss of a tracked key whose removal, if any, was not recent.</summary>
     internal MissCause LastTrackedCause { get; set; }
@@ -31,6 +35,14 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
     public ref long this[Tally tally] => ref Counts[(int)tally];
 
     public static PatternRow Create(string pattern) => new(pattern, new long[TallyCount]);
+
+    /// <summary>Returns the part of <see cref="Tally.NoRecord"/> that counts a cause, or null if none does.</summary>
+    public static Tally? FindOutageTally(MissCause cause) => cause switch
+    {
+        MissCause.Dropped => Tally.Dropped,
+        MissCause.OwnerChanged => Tally.OwnerChanged,
+        _ => null,
+    };
 
     public void Add(PatternRow other)
     {
@@ -42,6 +54,7 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
 /// <summary>The counters of a <see cref="PatternRow"/>. Members exchange them by number, so only append.</summary>
 internal enum Tally
 {
+    /// <summary>Includes <see cref="Dropped"/> and <see cref="OwnerChanged"/>, which protocol 3 lacks.</summary>
     NoRecord = MissCause.NoRecord,
     Expired = MissCause.Expired,
     Evicted = MissCause.Evicted,
@@ -68,4 +81,9 @@ internal enum Tally
     /// <summary>The examined entries for which <see cref="KeyHistory"/> knows whether they were read.</summary>
     TrackedEntries,
     UnreadTrackedEntries,
+    Dropped,
+    OwnerChanged,
+
+    /// <summary>Reads that failed without reaching an owner. The caller's node counts them.</summary>
+    FailedReads,
 }

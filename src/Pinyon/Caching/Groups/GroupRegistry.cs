@@ -287,6 +287,11 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
         SetStoredSlots(after.States.Stored);
+        foreach (LocalGroup group in All)
+        {
+            group.Analyzer.Takeovers.Update(before.States, after.States, group.Options.ReplicaCount);
+        }
+
         foreach (IViewObserver group in Observers) group.OnViewChanging(before, after);
     }
 

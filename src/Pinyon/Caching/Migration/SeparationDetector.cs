@@ -54,6 +54,11 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
             + $". Silent members: {string.Join(", ", _silent.Keys.Order(StringComparer.Ordinal))}.",
     };
 
+    /// <summary>The members that this node waits for, or null unless it is cut off or below its minimum.</summary>
+    public Separation? Separation => _silent.Count > 0 && (_stage is Stage.CutOff || !HasMinimum)
+        ? new Separation(ClusterSize, [.. _silent.Keys])
+        : null;
+
     private int ReachedCount => 1 + _reached.Count;
 
     private bool HasMinimum => ReachedCount >= minMembers;
@@ -125,3 +130,8 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
         public bool IsLong { get; set; }
     }
 }
+
+/// <summary>What a node lacks of its cluster, however long ago discovery has removed the silent members.</summary>
+/// <param name="ClusterSize">The number of members that the node counts, including itself.</param>
+/// <param name="SilentMembers">The names of the members that it no longer reaches.</param>
+internal sealed record Separation(int ClusterSize, IReadOnlyList<string> SilentMembers);

@@ -95,6 +95,15 @@ internal sealed class SlotCoordinator(
         EntriesDropped = node.Counters.EntriesDroppedAfterOutage.Value,
     };
 
+    /// <inheritdoc cref="SeparationDetector.Separation"/>
+    public Separation? Separation
+    {
+        get
+        {
+            lock (_lock) return _separation.Separation;
+        }
+    }
+
     /// <summary>The latest scan of each running migration.</summary>
     public IEnumerable<SlotScan> MigrationScans =>
         _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
@@ -383,7 +392,7 @@ internal sealed class SlotCoordinator(
         {
             Pacer.RecordLoss();
             hasLeft = status.IsLeaving && (hasExited || (status.Owned | status.Draining).IsEmpty);
-            replication.Outages.Begin(name, status.RunId, isLost: !hasLeft);
+            replication.Outages.Begin(name, status.RunId, isLost: !hasLeft, session.Member.Address);
         }
 
         bool hasEnded = hasExited || isRestarting || hasLeft;

@@ -42,6 +42,8 @@ internal sealed class GroupCounters
 
     public StripedCounter PeerErrors { get; } = new();
 
+    public StripedCounter Failures { get; } = new();
+
     public StripedCounter ServerRequests { get; } = new();
 
     /// <summary>Counts the items of another member's request, if they are gets or loads.</summary>

@@ -30,6 +30,7 @@ internal sealed class GroupInspector(
         LocalLoadErrors = counters.LocalLoadErrors.Value,
         PeerLoads = counters.PeerLoads.Value,
         PeerErrors = counters.PeerErrors.Value,
+        Failures = counters.Failures.Value,
         ServerRequests = counters.ServerRequests.Value,
         TagWatermarks = group.Watermarks.TagCount,
         TagWatermarksMerged = group.Watermarks.MergedCount,
@@ -81,6 +82,7 @@ internal sealed class GroupInspector(
     private KeyUsage Describe(KeyUsage usage, in CacheKey key, in EntryHeader entry, ReadOnlySpan<byte> tags)
     {
         Removal removal = group.Analyzer.FindRemoval(key.Hash);
+        if (removal == default) removal = group.Analyzer.Takeovers.Find(key.Slot) ?? default;
         return entry switch
         {
             { State: EntryState.Found } => usage with
@@ -100,7 +102,7 @@ internal sealed class GroupInspector(
             _ => usage with
             {
                 MissCause = removal.Cause,
-                MissingSeconds = history.GetAge(removal.Time == 0 ? history.AllKeys.CompleteSince : removal.Time),
+                MissingSeconds = removal.Time == 0 ? history.GetReach(history.AllKeys) : history.GetAge(removal.Time),
             },
         };
     }

@@ -186,7 +186,8 @@ internal sealed class KeyReader(
     public void CountMiss(in KeySpan key, in EntryHeader entry, LookupOptions options)
     {
         if (options.Has(LookupOptions.Direct)) counters.Gets.Add(1);
-        if (!options.Has(LookupOptions.Repeated)) analyzer.RecordMiss(key.StoreKey, entry.KnownMissCause);
+        if (options.Has(LookupOptions.Repeated)) return;
+        analyzer.RecordMiss(key.StoreKey, entry.KnownMissCause, slot: key.Slot);
     }
 
     private static LookupOptions GetOptions(in PeerItem item) =>

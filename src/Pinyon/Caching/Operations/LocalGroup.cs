@@ -136,6 +136,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         entries.Editor.WasPaused = () => views.Current.IsOutdatedByPause();
         var replicated = new ReplicaStore(reader, largeValues.Reader, writer, Watermarks, node.Clock, node.EntryTime)
         {
+            Analyzer = Analyzer,
             UnstoredCopies = UnstoredCopies,
             Patcher = patcher,
             IsDraining = slot => views.Current.States.Draining.Contains(slot),

@@ -51,6 +51,9 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
         bool IsLost(Outage outage) => outage.EndedAt is null && outage.LostAt > since;
     }
 
+    /// <summary>Returns the address that a member had when its outage began, or null if it is unknown.</summary>
+    public HostPort? FindAddress(string member) => Find(member)?.Address;
+
     /// <summary>Returns whether a member has left gracefully, and has not joined again.</summary>
     public bool HasLeft(string member) => Find(member) is { EndedAt: null, LostAt: null };
 
@@ -58,7 +61,8 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     /// <param name="member">The member's name.</param>
     /// <param name="runId">The run ID of the member's process.</param>
     /// <param name="isLost">Whether the process has become unreachable without completing a graceful leave.</param>
-    public void Begin(string member, ulong runId, bool isLost)
+    /// <param name="address">The address of the process, or null to keep the recorded one.</param>
+    public void Begin(string member, ulong runId, bool isLost, HostPort? address = null)
     {
         ulong start = HybridClock.Subtract(node.Clock.Now, MaxDetectionDelay);
         ulong unsentSince = GetUnsentSince(member);
@@ -71,6 +75,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
             if (isLost) lostAt ??= node.Time.Now;
             SetLocked(member, new Outage(runId, missedSince, Earliest(known.Start, start))
             {
+                Address = address ?? known.Address,
                 LostAt = lostAt,
                 UnsentSince = unsentSince,
                 DivergedSince = Earliest(known.DivergedSince, divergedSince),
@@ -197,6 +202,8 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     /// <param name="Start">The start for any process with the member's name.</param>
     private sealed record Outage(ulong RunId = 0, ulong MissedSince = 0, ulong Start = 0)
     {
+        public HostPort? Address { get; init; }
+
         public ulong ReportedStart { get; init; }
 
         /// <summary>The result of <see cref="GetUnsentSince"/> when the outage was detected.</summary>

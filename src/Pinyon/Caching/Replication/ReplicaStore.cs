@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
@@ -39,6 +40,9 @@ internal sealed class ReplicaStore(
     private const ulong MissingCopyVersion = 1;
 
     private static readonly TimeSpan MaxReplicationDelay = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Remembers the keys that were dropped after an outage.</summary>
+    public GroupAnalyzer? Analyzer { get; init; }
 
     /// <summary>Counts the entries that this node could not store.</summary>
     public UnstoredCopyCounter? UnstoredCopies { get; init; }
@@ -186,6 +190,7 @@ internal sealed class ReplicaStore(
         WriteResult result = state.IsRemoved ? Remove(item, state) : Write(item, state, received);
         hasChanged = result.Status is WriteStatus.Stored or WriteStatus.Removed
             || (result is { Status: WriteStatus.NotFound, CurrentVersion: 0 } && mayBeNew);
+        if (state.IsDropped && result.Status is not WriteStatus.ConditionFailed) RecordDrop(item.Key);
         return result.Status switch
         {
             WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
@@ -197,6 +202,20 @@ internal sealed class ReplicaStore(
                 new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
             _ => new PeerResult(PeerStatus.Stored, Version: state.Version),
         };
+    }
+
+    /// <summary>Remembers that a key's entry was dropped after an outage, and not deleted.</summary>
+    public void RecordDrop(in CacheKey key) => Analyzer?.RecordRemoval(key.Hash, MissCause.Dropped);
+
+    /// <summary>Marks the tombstones of dropped entries, so that every later owner can explain their misses.</summary>
+    public void MarkDropped(Span<PeerItem> items)
+    {
+        foreach (ref PeerItem item in items)
+        {
+            if (item is not { State: { IsRemoved: true } state, TimeToLive: > 0 }) continue;
+            bool isDropped = Analyzer?.FindRemoval(item.Key.Hash).Cause is MissCause.Dropped;
+            if (isDropped) item = item with { State = state with { IsDropped = true } };
+        }
     }
 
     /// <summary>

@@ -74,6 +74,8 @@ internal sealed class ReplicationReceiver(
         if (knowsRemovals && outages.FindPeriod(request.Header.Sender) is { } outage
             && entries.MayHaveBeenRemoved(item, outage))
         {
+            entries.RecordDrop(item.Key);
+
             // The sender and other replicas may still have the entry, and would serve it after a failover.
             if (OutranksSender(request, item))
             {
@@ -138,7 +140,7 @@ internal sealed class ReplicationReceiver(
         watermarks.RaiseSlots(removals.Replaced - needed, removals.ReplacedAt);
 
         SlotSet served = removals.Slots & (states.Served | GetOnlyCopies(states));
-        long dropped = served.IsEmpty ? 0 : scanner.CountEntries(served, removals.Version);
+        long dropped = served.IsEmpty ? 0 : scanner.CountEntries(served, removals.Version, entries.Analyzer);
         node.Clock.Next(removals.Version);
 
         // A dropped entry may have replaced a value that the sender still has, and that must not be accepted instead.

@@ -224,9 +224,12 @@ internal sealed class ReplicationSender(
     }
 
     private ValueTask<PeerReply> SendItemsAsync(
-        MemberLink link, PeerItem[] items, Deadline? writerDeadline, CancellationToken cancellationToken) =>
-        CallAsync(
-            link, PeerOperation.Replicate, items, writerDeadline?.Remaining ?? BackgroundTimeout, cancellationToken);
+        MemberLink link, PeerItem[] items, Deadline? writerDeadline, CancellationToken cancellationToken)
+    {
+        if (link.Understands(PeerEntryState.DroppedProtocolVersion)) entries.MarkDropped(items);
+        TimeSpan timeout = writerDeadline?.Remaining ?? BackgroundTimeout;
+        return CallAsync(link, PeerOperation.Replicate, items, timeout, cancellationToken);
+    }
 
     // Sends the patches that follow the member's version if possible, and otherwise the whole state.
     private async Task<ReplicaResult?> SendMissingAsync(

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Placement;
@@ -39,9 +40,12 @@ internal sealed class SlotScanner(
     private bool HasReplicas => Counts.Lowest > 0;
 
     /// <summary>Returns the number of entries in some slots whose versions are at most the given one.</summary>
-    public long CountEntries(SlotSet slots, ulong maxVersion = ulong.MaxValue)
+    /// <param name="slots">The slots.</param>
+    /// <param name="maxVersion">The highest version that counts.</param>
+    /// <param name="drops">Records each counted key as dropped, or is null.</param>
+    public long CountEntries(SlotSet slots, ulong maxVersion = ulong.MaxValue, GroupAnalyzer? drops = null)
     {
-        var counter = new EntryCounter(slots, maxVersion, reader);
+        var counter = new EntryCounter(slots, maxVersion, reader, drops);
         ulong position = 0;
         do position = store.Scan(position, SharedScan.KeysPerStep, node.EntryTime.Now, ref counter, ref counter);
         while (position != 0);
@@ -164,13 +168,16 @@ internal sealed class SlotScanner(
     }
 
     /// <summary>A scan filter that counts the entries in some slots without reading them.</summary>
-    private sealed class EntryCounter(SlotSet slots, ulong maxVersion, EntryReader reader) : IEntryFilter, IScanSink
+    private sealed class EntryCounter(SlotSet slots, ulong maxVersion, EntryReader reader, GroupAnalyzer? drops)
+        : IEntryFilter, IScanSink
     {
         public long Entries { get; private set; }
 
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
-            if (!info.IsTombstone && info.Version <= maxVersion && slots.Contains(reader.GetSlot(key))) Entries++;
+            if (info.IsTombstone || info.Version > maxVersion || !slots.Contains(reader.GetSlot(key))) return 0;
+            Entries++;
+            drops?.RecordRemoval(new EntryKey(key).Hash, MissCause.Dropped);
             return 0;
         }
 

@@ -137,6 +137,9 @@ internal sealed class PeerRequestSender(
             FallbackRank = target.Rank,
             IsSharedFrame = frame is not null,
         };
+
+        // The owner chooses its answer by the sender's protocol version.
+        if (call.Operation is PeerOperation.Explain) header = header with { Sender = call.View.Self.Name };
         NearCacheRequest nearCacheRequest = default;
         bool keepsCopy = call.Operation.IsNearCacheable() || call.Items[0].IsForL1;
         if (keepsCopy && nearCache is not null && target is { Rank: 0, Link: { } link })

@@ -470,6 +470,7 @@ internal sealed class RequestRouter(
         }
 
         if (loads) await LoadMissingAsync(call, cancellationToken);
+        FailureCounter.Count(call, LocalGroup);
         return true;
     }
 
@@ -518,6 +519,8 @@ internal sealed class RequestRouter(
         {
             await LoadMissingAsync(call, cancellationToken);
         }
+
+        FailureCounter.Count(call, LocalGroup);
     }
 
     // Lets a client load the keys of a server that only this client cannot reach.

@@ -9,11 +9,17 @@ namespace Pinyon.Messages;
 /// <param name="Version">The version that the owner assigned to the entry.</param>
 internal sealed record PeerEntryState(ulong Version) : PeerDetail
 {
+    /// <summary>The protocol version that has added <see cref="IsDropped"/>.</summary>
+    public const int DroppedProtocolVersion = 4;
+
     /// <summary>
     /// Whether the entry has been deleted. The replica then stores a tombstone (a record of the removal) for the
     /// duration of <see cref="PeerItem.TimeToLive"/>, or no tombstone if that is zero.
     /// </summary>
     public bool IsRemoved { get; init; }
+
+    /// <summary>Whether the removal is no caller's delete, but <see cref="MissCause.Dropped"/>.</summary>
+    public bool IsDropped { get; init; }
 
     /// <summary>
     /// Whether only the slot's owner may accept the entry, because the sender will then drop its copy.

@@ -93,6 +93,8 @@ internal sealed class PeerRequestHandler(
             ? await ExecuteAsync(group, request, readLease, cancellationToken)
             : await HandleControlMessageAsync(group, view, request, client, cancellationToken);
 
+        if (request.Operation is PeerOperation.Explain) HideUnknownMissCauses(results, view, request, client);
+
         // Let the invalidations of a write reach the sender's tracking clients before the write's reply does.
         if (KeyEvents.Grantor.IsActive && AppliesClientWrites(request.Operation))
         {
@@ -110,6 +112,23 @@ internal sealed class PeerRequestHandler(
         {
             Reservation = share,
         };
+    }
+
+    // A node of the previous release would reject the whole reply.
+    private static void HideUnknownMissCauses(
+        Span<PeerResult> results, ClusterView view, PeerRequest request, ClientNodeLink? client)
+    {
+        const int Version = KeyUsage.OutageCausesProtocolVersion;
+        if ((client?.Peer.Understands(Version) ?? view.FindLink(request.Header.Sender)?.Understands(Version)) is true)
+        {
+            return;
+        }
+
+        foreach (ref PeerResult result in results)
+        {
+            if (result.Detail is not KeyUsage { MissCause: > MissCause.Invalidated } usage) continue;
+            result = result with { Detail = usage with { MissCause = MissCause.NoRecord } };
+        }
     }
 
     private static bool IsForExecutor(PeerOperation operation) =>

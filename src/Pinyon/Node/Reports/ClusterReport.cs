@@ -11,12 +11,16 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     /// <summary>The number of clients that an analysis names.</summary>
     public const int MaxClients = 10;
 
-    /// <summary>The members that have failed recently, and are no longer listed. Set only for an analysis.</summary>
+    /// <summary>The members that have failed recently, and are no longer listed.</summary>
     public IReadOnlyList<string> LostMembers =>
     [
         .. Members.SelectMany(row => row.Report?.LostMembers ?? []).Except(
             Members.Where(row => row.Report is not null).Select(row => row.Member.Name), StringComparer.Ordinal),
     ];
+
+    /// <summary>Returns the last address of one of the <see cref="LostMembers"/>, or null if none is known.</summary>
+    public string? FindLostAddress(string name) =>
+        Members.Select(row => row.Report?.LostAddresses?.GetValueOrDefault(name)).OfType<string>().FirstOrDefault();
 
     /// <summary>Returns the problem that names members that have failed.</summary>
     /// <remarks>The command <c>pinyon dump</c> reads the names from the message, also of version 0.1.0.</remarks>
@@ -66,8 +70,14 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
             row with { Report = row.Report! with { Problems = [.. problems, .. row.Report.Problems] } };
     }
 
-    private static AnalysisFinding CreateFinding(string code, string? member, string message) =>
-        new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
+    private static AnalysisFinding CreateFinding(string code, string? member, string message) => new()
+    {
+        Code = code,
+        Subject = member,
+        Message = message,
+        NextStep = HealthProblem.GetFix(code),
+        Severe = HealthProblem.IsSevere(code),
+    };
 
     private IEnumerable<AnalysisFinding> FindLostMembers()
     {

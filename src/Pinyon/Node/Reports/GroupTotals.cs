@@ -32,6 +32,9 @@ internal readonly record struct GroupTotals
     /// <inheritdoc cref="GroupStatistics.LocalLoadErrors"/>
     public long LoadErrors { get; init; }
 
+    /// <inheritdoc cref="GroupStatistics.Failures"/>
+    public long Failures { get; init; }
+
     /// <inheritdoc cref="GroupStatistics.Evictions"/>
     public long Evictions { get; init; }
 
@@ -52,6 +55,7 @@ internal readonly record struct GroupTotals
         Writes = statistics.Store.Writes,
         Loads = statistics.LoadsDeduplicated,
         LoadErrors = statistics.LocalLoadErrors,
+        Failures = statistics.Failures,
         Evictions = statistics.Evictions,
         Entries = statistics.Entries,
         UsedBytes = statistics.UsedBytes + statistics.NearCache.Bytes,
@@ -68,6 +72,7 @@ internal readonly record struct GroupTotals
         Writes = left.Writes + right.Writes,
         Loads = left.Loads + right.Loads,
         LoadErrors = left.LoadErrors + right.LoadErrors,
+        Failures = left.Failures + right.Failures,
         Evictions = left.Evictions + right.Evictions,
         Entries = left.Entries + right.Entries,
         UsedBytes = left.UsedBytes + right.UsedBytes,

@@ -70,6 +70,18 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>A file with credentials or members has changed, and the server cannot use all of it.</summary>
     public const string UnusableFile = "unusable_file";
 
+    /// <summary>Returns 0 if requests succeed despite a problem, and a higher number the more of them fail.</summary>
+    public static int GetSeverity(string code) => code switch
+    {
+        CutOff => 3,
+        StuckThread => 2,
+        RefusedUpdates or FullGroup => 1,
+        _ => 0,
+    };
+
+    /// <summary>Returns whether a kind of problem makes requests fail.</summary>
+    public static bool IsSevere(string code) => GetSeverity(code) > 0;
+
     /// <summary>Returns what an operator should do about a kind of problem.</summary>
     public static string GetFix(string code) => code switch
     {
@@ -84,7 +96,7 @@ internal sealed record HealthProblem(string Code, string Message)
             + "weights and zones; 'pinyon members --node URL' shows a node's list.",
         LostMembers =>
             "Check why they failed, and restart or replace them. Their entries without a replica are missing. This "
-            + "warning ends after ten minutes.",
+            + "warning ends after ten minutes, unless a node still waits for them.",
         CrashLoop =>
             "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
             + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",

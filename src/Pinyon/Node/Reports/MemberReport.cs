@@ -128,8 +128,14 @@ internal sealed record MemberReport
     /// <summary>The requests of the member's most active clients. Set only for an analysis.</summary>
     public IReadOnlyList<ClientLoad>? ClientLoads { get; init; }
 
-    /// <summary>The members that have failed recently. Set only for an analysis, and not in version 2.</summary>
+    /// <summary>The members that have failed recently or are still awaited, and are no longer listed.</summary>
     public IReadOnlyList<string>? LostMembers { get; init; }
+
+    /// <summary>The last address of each of the <see cref="LostMembers"/>. Protocol 3 does not report it.</summary>
+    public IReadOnlyDictionary<string, string>? LostAddresses { get; init; }
+
+    /// <summary>The number of members that a member counts while it waits for silent ones, or else null.</summary>
+    public int? AwaitedClusterSize { get; init; }
 
     /// <summary>The member's observations of keys and requests. Set only for an analysis.</summary>
     public NodeSnapshot? Analysis { get; init; }

@@ -52,8 +52,9 @@ internal sealed class MemberReporter(
     /// <summary>Adds a source that completes all later reports.</summary>
     public void AddSource(IReportSource source) => ImmutableInterlocked.Update(ref _sources, all => all.Add(source));
 
-    /// <inheritdoc cref="OutageHistory.FindLostMembers"/>
-    public string[] FindLostMembers() => outages.FindLostMembers();
+    /// <summary>Returns the members that have failed recently, and those that this node still waits for.</summary>
+    public string[] FindLostMembers() =>
+        [.. outages.FindLostMembers().Union(slots.Separation?.SilentMembers ?? [], StringComparer.Ordinal)];
 
     /// <summary>Creates this node's report without contacting other members.</summary>
     /// <param name="unreachableMembers">
@@ -97,7 +98,9 @@ internal sealed class MemberReporter(
             UnreachableMembers = unreachableMembers,
             SlowLinks = LinkMonitor.SlowLinks,
             CrashLoops = diagnose || analysis is not null ? slots.Crashes.FindCrashLoops(node.Time.Now) : null,
-            LostMembers = analysis is null ? null : lost,
+            LostMembers = lost,
+            LostAddresses = lost.ToDictionary(name => name, FormatLostAddress, StringComparer.Ordinal),
+            AwaitedClusterSize = slots.Separation?.ClusterSize,
             Analysis = analysis,
             ClientLoads = analysis is null ? null : ClientLoads.GetRows(),
         };
@@ -131,7 +134,7 @@ internal sealed class MemberReporter(
         return new NodeSnapshot(
             NodeSnapshot.Merge([.. own, .. others.SelectMany(client => client.Groups)]),
             window,
-            keyHistory.GetAge(keyHistory.TrackedKeys.CompleteSince),
+            keyHistory.GetReach(keyHistory.TrackedKeys),
             Clients: (ushort)others.Length,
             MissingClients: (ushort)(clients.Length - others.Length));
     }
@@ -184,6 +187,8 @@ internal sealed class MemberReporter(
             return null;
         }
     }
+
+    private string FormatLostAddress(string member) => $"{outages.FindAddress(member)}";
 
     private GroupReport[] CreateGroupReports(bool diagnose)
     {

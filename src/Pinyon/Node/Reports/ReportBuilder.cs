@@ -36,9 +36,13 @@ internal static class ReportBuilder
         };
     }
 
-    /// <summary>Moves the findings about stale values to the front, because only they mean wrong results.</summary>
+    /// <summary>Moves the findings about failing requests to the front, and then those about wrong results.</summary>
     public static AnalysisFinding[] Rank(IEnumerable<AnalysisFinding> findings) =>
-        [.. findings.OrderByDescending(static finding => finding.Code is WorkloadAdvisor.StaleValues)];
+    [
+        .. findings
+            .OrderByDescending(static finding => HealthProblem.GetSeverity(finding.Code))
+            .ThenByDescending(static finding => finding.Code is WorkloadAdvisor.StaleValues),
+    ];
 
     /// <summary>Returns the share of a pattern's entries that had no hit, or null if it is unknown.</summary>
     private static double? GetNeverReadRatio(PatternRow row) => row[Tally.TrackedEntries] < MinTrackedEntries
@@ -89,8 +93,11 @@ internal static class ReportBuilder
                 Evicted = Sum(Tally.Evicted),
                 Deleted = Sum(Tally.Deleted),
                 Invalidated = Sum(Tally.Invalidated),
-                NoRecord = Sum(Tally.NoRecord),
+                Dropped = Sum(Tally.Dropped),
+                OwnerChanged = Sum(Tally.OwnerChanged),
+                NoRecord = rows.Sum(row => row.UnexplainedMisses),
             },
+            FailedReads = Sum(Tally.FailedReads),
             Loads = Sum(Tally.Loads),
             AvoidedLoads = groups.Sum(CountAvoidedLoads),
             SavedLoadMs = saved.Length == 0 ? null : Math.Round(saved.Sum()),

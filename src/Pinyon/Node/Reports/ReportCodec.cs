@@ -72,6 +72,7 @@ internal static class ReportCodec
         && HasNoNull(report.Settings.Values)
         && HasNoNull(report.UnreachableMembers)
         && HasNoNull(report.SlowLinks)
+        && HasNoNull(report.LostMembers)
         && ClientLoadTable.IsValid(report.ClientLoads ?? [])
         && report.Groups.All(IsValid)
         && (report.Analysis?.Groups ?? []).All(GroupSnapshot.IsValid);

@@ -30,7 +30,7 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group)
 
     private AnalysisFinding? FindMisspelledKeys(PatternRow row)
     {
-        if (row.Hits > 0 || row[Tally.NoRecord] < MinMisses) return null;
+        if (row.Hits > 0 || row.UnexplainedMisses < MinMisses) return null;
 
         // If these keys are loaded or stored themselves, a different spelling does not explain their misses.
         if (row[Tally.Loads] + row[Tally.Entries] > 0) return null;

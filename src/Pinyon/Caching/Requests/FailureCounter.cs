@@ -1,0 +1,29 @@
+using Pinyon.Messages;
+using Pinyon.Operations;
+
+namespace Pinyon.Requests;
+
+/// <summary>Counts the items of finished requests that the cache has failed to serve.</summary>
+internal static class FailureCounter
+{
+    /// <inheritdoc cref="GroupStatistics.Failures"/>
+    public static void Count(RoutedRequest call, LocalGroup group)
+    {
+        for (int i = 0; i < call.Outcomes.Length; i++)
+        {
+            if (call.Outcomes[i].Error?.Failure is not { } failure || IsAnswer(failure)) continue;
+            group.Counters.Failures.Add(1);
+
+            // The owner has counted a miss if the read has failed while it waited for a loader.
+            bool mayBeCounted = failure is CacheFailure.TimedOut or CacheFailure.Busy;
+            if (call.Operation.IsNearCacheable() && !mayBeCounted)
+            {
+                group.Analyzer.RecordFailedRead(call.Items[i].Key.Bytes.Span);
+            }
+        }
+    }
+
+    // Returns whether an owner that works gives this error too.
+    private static bool IsAnswer(CacheFailure failure) => failure is CacheFailure.TooLarge or CacheFailure.LoadFailed
+        or CacheFailure.NotANumber or CacheFailure.Overflow or CacheFailure.WrongType or CacheFailure.OutOfMemory;
+}
