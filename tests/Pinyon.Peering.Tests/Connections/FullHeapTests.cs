@@ -22,7 +22,7 @@ public sealed class FullHeapTests
         PeerRequest request = PeerRequests.Replicate("k"u8, version: 1);
 
         Task<PeerReply> pending = await SendAndRunOutOfMemoryAsync(pair, request);
-        Task<PeerReply> later = pair.Client.SendAsync(request, ConnectedPair.Timeout, CancellationToken.None).AsTask();
+        Task<PeerReply> later = pair.SendAsync(request);
 
         await Assert.ThrowsAsync<InsufficientMemoryException>(() => pending);
         await Assert.ThrowsAsync<InsufficientMemoryException>(() => later);
@@ -31,7 +31,7 @@ public sealed class FullHeapTests
     private static async Task<Task<PeerReply>> SendAndRunOutOfMemoryAsync(ConnectedPair pair, PeerRequest request)
     {
         pair.OnRequest = token => Task.Delay(Timeout.InfiniteTimeSpan, pair.Time, token);
-        Task<PeerReply> reply = pair.Client.SendAsync(request, ConnectedPair.Timeout, CancellationToken.None).AsTask();
+        Task<PeerReply> reply = pair.SendAsync(request);
         await pair.PassAsync(10);
 
         // The driver passes on what its read has thrown. A TLS stream wraps the cause.

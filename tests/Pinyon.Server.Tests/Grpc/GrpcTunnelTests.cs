@@ -284,7 +284,10 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
 
     private PeerTunnel.PeerTunnelClient CreateClient()
     {
-        var channel = GrpcChannel.ForAddress($"http://{_endpoint}");
+        // A channel's default handler sometimes opens a second connection for a second call.
+        var handler = new SocketsHttpHandler { EnableMultipleHttp2Connections = false };
+        var options = new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true };
+        var channel = GrpcChannel.ForAddress($"http://{_endpoint}", options);
         _clients.Add(channel);
         return new PeerTunnel.PeerTunnelClient(channel);
     }
