@@ -8,7 +8,7 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 public sealed class EarlyCommitTests
 {
     [Fact]
-    public async Task Commits_before_the_join_return_with_one_warning_and_are_replayed_before_the_instance_is_ready()
+    public async Task Commits_before_the_join_return_with_one_message_and_are_replayed_before_the_instance_is_ready()
     {
         await using Shop shop = await Shop.StartAsync(instances: 0);
         Member[] members = [.. Enumerable.Range(0, 3).Select(i => new Member($"n{i}", $"127.0.0.1:{Ports.Next()}"))];

@@ -16,6 +16,9 @@ internal static partial class DiscoveryLog
         "The table {Table} cannot be used, so no instance can join through this one. It keeps trying. {Failure}")]
     public static partial void TableFailed(ILogger logger, string table, string failure);
 
+    [LoggerMessage(126, LogLevel.Information, "Waiting for the table {Table}. {Failure}")]
+    public static partial void TableAwaited(ILogger logger, string table, string failure);
+
     [LoggerMessage(123, LogLevel.Information, "The table {Table} can be used now.")]
     public static partial void TableRecovered(ILogger logger, string table);
 

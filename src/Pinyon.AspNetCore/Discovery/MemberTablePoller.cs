@@ -1,5 +1,6 @@
 using System.Data.Common;
 using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.AspNetCore.Discovery;
 
@@ -39,6 +40,11 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     private MemberRow _own = own;
     private long _renewedAt;
     private int _failureCount;
+    private string? _lastWarning;
+
+    /// <summary>Until this deadline or the first successful poll, the application may be creating its tables.</summary>
+    private Deadline? _startup;
+
     private bool _hasReportedOtherCluster;
 
     /// <summary>Returns the fingerprint of this process's certificate, which a rotation replaces.</summary>
@@ -72,6 +78,7 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     public async Task RunAsync(Action<MemberRow[]> onRead, CancellationToken stopping)
     {
         await Task.Yield(); // A driver or an interceptor can block.
+        _startup = Deadline.After(StartupTolerance.Duration, time);
         try
         {
             while (true)
@@ -137,7 +144,16 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
 
     private void Report(string failure)
     {
-        if (failure != _failure) DiscoveryLog.TableFailed(logger, table.Name, failure);
+        if (_startup?.Remaining > TimeSpan.Zero)
+        {
+            if (failure != _failure) DiscoveryLog.TableAwaited(logger, table.Name, failure);
+        }
+        else if (failure != _lastWarning)
+        {
+            DiscoveryLog.TableFailed(logger, table.Name, failure);
+            _lastWarning = failure;
+        }
+
         _failure = failure;
         _polled.TrySetResult();
     }
@@ -175,6 +191,8 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
         if (_failureCount > 0) DiscoveryLog.TableRecovered(logger, table.Name);
         _failureCount = 0;
         _failure = null;
+        _lastWarning = null;
+        _startup = null;
         onRead(_rows);
     }
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using System.Text;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
@@ -71,9 +72,19 @@ internal sealed class PendingConnection : IDisposable
     /// <summary>
     /// Advances the handshake with the bytes that have arrived, and returns the protocol if it is now known.
     /// </summary>
-    /// <exception cref="Exception">The client failed to authenticate as a member, or the connection failed.</exception>
-    public DetectedProtocol ContinueHandshake() =>
-        _identity is null ? ContinuePlaintextHandshake() : ContinueTlsHandshake(_identity);
+    /// <exception cref="Exception">The client failed to authenticate as a member.</exception>
+    public DetectedProtocol ContinueHandshake()
+    {
+        try
+        {
+            return _identity is null ? ContinuePlaintextHandshake() : ContinueTlsHandshake(_identity);
+        }
+        catch (Exception exception) when (exception is IOException or SocketException)
+        {
+            // The client has given up, as a stopping member or a TCP health check does.
+            return DetectedProtocol.Closed;
+        }
+    }
 
     /// <summary>Creates the reader for a connection whose protocol has been detected.</summary>
     public ConnectionReader CreateReader(DetectedProtocol protocol)
@@ -149,10 +160,10 @@ internal sealed class PendingConnection : IDisposable
 
     // Tells the client that only one of the two nodes has credentials. A silent close would look like a node that is
     // down.
-    private IOException Refuse(string reason)
+    private AuthenticationException Refuse(string reason)
     {
         Answer(PeerProtocols.HandshakeFailureAlert);
-        return new IOException(reason);
+        return new AuthenticationException(reason);
     }
 
     // The client's bytes are read first, because closing with unread bytes resets the connection.

@@ -1,5 +1,6 @@
 using Pinyon.AspNetCore.Discovery;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
@@ -60,6 +61,27 @@ public sealed class MemberTablePollerTests : IMemberTable
         await PassAsync(3);
         poller.Rows.ShouldHaveSingleItem();
     });
+
+    [Theory]
+    [InlineData(10, 0)]
+    [InlineData(60, 1)]
+    public void A_table_that_is_missing_at_the_start_causes_a_warning_only_after_15_seconds(int seconds, int warnings)
+    {
+        _rows.Clear();
+        _fault = _ => throw new IOException("The database does not exist yet.");
+        Run(async poller =>
+        {
+            await PassAsync(10);
+            _log.ShouldHaveNoWarnings();
+            _log.Texts.ShouldHaveSingleItem().ShouldEndWith("The database does not exist yet.");
+
+            await PassAsync(seconds - 10);
+            _fault = _ => Task.CompletedTask;
+            while (!poller.IsRegistered) await PassAsync(0.1);
+
+            _log.Events.Count(name => name is "122 TableFailed").ShouldBe(warnings);
+        });
+    }
 
     [Fact]
     public void A_flood_of_unknown_certificates_causes_one_read_a_second() => Run(async poller =>

@@ -66,6 +66,7 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
         if (text == "a peer connection") (await connection.ReadAsync(alert.Length)).ShouldBe(alert);
         await connection.WaitForCloseAsync();
         _handler.Requests.ShouldBeEmpty();
+        await WaitForRejectionAsync();
     }
 
     [Theory]
@@ -87,6 +88,27 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
         (await TrySendAsync(shown)).ShouldBeFalse();
 
         _handler.Requests.ShouldBeEmpty();
+        await WaitForRejectionAsync();
+    }
+
+    // A stopping member abandons its connection attempts, and a TCP health check sends nothing.
+    [Theory]
+    [InlineData("", false)]
+    [InlineData("", true)]
+    [InlineData("\x16\x03\x01\x02", false)]
+    [InlineData("\x16\x03\x01\x02", true)]
+    public async Task A_client_that_abandons_its_handshake_causes_no_warning(string sent, bool resets)
+    {
+        using (var client = new Socket(SocketType.Stream, ProtocolType.Tcp))
+        {
+            await client.ConnectAsync(IPAddress.Loopback, _host.Address.Port, Token);
+            await client.SendAsync(Encoding.ASCII.GetBytes(sent), Token);
+            await Wait.UntilAsync(() => _host.Port.PendingConnections == 1);
+            client.LingerState = new LingerOption(resets, seconds: 0);
+        }
+
+        await Wait.UntilAsync(() => _host.Port.PendingConnections == 0);
+        _host.Warnings.ShouldBeEmpty();
     }
 
     [Fact]
@@ -114,6 +136,9 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
             || count == length);
         return true;
     }
+
+    private Task WaitForRejectionAsync() =>
+        Wait.UntilAsync(() => _host.Warnings.Any(line => line.Contains("Rejected a connection")));
 
     /// <summary>Sends a request with the given client certificate, and returns whether a reply arrived.</summary>
     private async Task<bool> TrySendAsync(X509Certificate2? shown)

@@ -34,7 +34,7 @@ internal static partial class NodeLog
     [LoggerMessage(49, LogLevel.Information, "This node is no longer cut off, and serves again.")]
     public static partial void CutOffEnded(ILogger logger);
 
-    [LoggerMessage(95, LogLevel.Warning,
+    [LoggerMessage(95, LogLevel.Information,
         "The application writes to the cache while it starts, so it waits up to {Timeout} for this node to join its "
         + "cluster. {Obstacle}")]
     public static partial void WriteAwaitsJoin(ILogger logger, TimeSpan timeout, string obstacle);
@@ -44,7 +44,7 @@ internal static partial class NodeLog
         + "when it reaches the cluster, so keep it running.")]
     public static partial void PendingRemovalsOverflowed(ILogger logger, string group);
 
-    [LoggerMessage(94, LogLevel.Warning,
+    [LoggerMessage(94, LogLevel.Information,
         "The application has changed cached data before this instance has joined its cluster, so no new value was "
         + "stored. Other instances can serve the old entries until this one has joined and removed them.")]
     public static partial void WritesDeferred(ILogger logger);
