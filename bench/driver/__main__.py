@@ -13,6 +13,7 @@ from pathlib import Path
 import application
 import builds
 import clients
+import contention
 import dependencies
 import dump
 import environment
@@ -52,6 +53,7 @@ SECTIONS = {
     "proxy": (proxy.measure, ["redis-server", "redis-benchmark", "nutcracker", "taskset"]),
     "collections": (resp_collections.measure, ["redis-server", "taskset", "ss"]),
     "scripts": (scripts.measure, ["redis-server", "redis-benchmark", "taskset"]),
+    "contention": (contention.measure, ["redis-benchmark", "taskset"]),
     "workloads": (workloads.measure, ["redis-benchmark", "taskset"]),
     "isolation": (isolation.measure, []),
     "redis": (speed.measure_redis, ["redis-server"]),

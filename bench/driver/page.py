@@ -8,6 +8,7 @@ import textwrap
 import application
 import charts
 import clients
+import contention
 import dependencies
 import dump
 import failover
@@ -431,6 +432,19 @@ def render_scripts(page, data):
         compare("lock release, one node: CPU", data["release"], "cpu", pinyon=proxy.ONE_NODE)])
 
 
+def render_contention(page, data):
+    page.prose(f"""
+        {contention.CLIENTS} clients of three nodes each delete a random key and one shared key. `DEL own shared` is
+        usually a transaction across two owners. The rate of two separate `DEL`s is derived from one run of each.""")
+    page.table(["Clients connect", contention.TOGETHER, contention.APART, "Ratio"], [
+        ratio_row(case, result["steady"][contention.TOGETHER], result["steady"][contention.APART], "rate", rate)
+        for case, result in data.items()])
+    page.prose(f"Next, {contention.BURST_CLIENTS:,} connections send `DEL a b c d` at once.")
+    page.table(["Clients connect", "Errors", "Time to the last reply"], [
+        [case, figure(result["burst"], "errors", whole), figure(result["burst"], "time")]
+        for case, result in data.items()])
+
+
 def render_workloads(page, data):
     page.prose(f"""
         Three native nodes without replicas have a round trip of {workloads.ROUND_TRIP_MS} ms between them. The scripts
@@ -777,6 +791,7 @@ SECTIONS = {
     "proxy": ("Three nodes and Redis behind a proxy", render_proxy),
     "collections": ("Collections and scripts", render_collections),
     "scripts": ("Scripts that compete", render_scripts),
+    "contention": ("Commands that share a key", render_contention),
     "workloads": ("Framework workloads", render_workloads),
     "isolation": ("Beside slow commands", render_isolation),
     "redis": ("IDistributedCache and Redis", render_redis),

@@ -79,7 +79,11 @@ internal static class CopyCommand
         CacheGroup group = node.GetGroup(targetGroup);
         bool isCopied = false;
         session.Writes.Add(targetGroup, session.Server.Time.GetTimestamp());
-        await SessionTransaction.RunAsync(session, ProcedureKind.Update, async transaction =>
+        CacheKey[] ownKeys = targetGroup == session.GroupName ? keys : [keys[0]];
+        await SessionTransaction.RunAsync(session, ProcedureKind.Update, CopyAsync, ownKeys);
+        reply.WriteInteger(isCopied ? 1 : 0);
+
+        async ValueTask<bool> CopyAsync(SessionTransaction transaction)
         {
             var sources = new SnapshotTransfer(node.GetGroup(session.GroupName), session);
             KeySnapshot source = await sources.ReadAsync(keys[0], readsValue: true);
@@ -92,8 +96,7 @@ internal static class CopyCommand
             session.Server.Features.GetRequired<RespProcedure>()
                 .NotifyAfterCommit(transaction.Coordinator, group, events);
             return true;
-        });
-        reply.WriteInteger(isCopied ? 1 : 0);
+        }
     }
 
     // Returns false if the target exists and may not be replaced.

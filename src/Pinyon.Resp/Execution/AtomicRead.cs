@@ -19,7 +19,7 @@ internal sealed class AtomicRead(Pipeline pipeline, DataCommand row, StoredComma
     private int _maxCopiedBytes;
 
     /// <summary>The calls into which the command is divided.</summary>
-    public OwnerCalls Parts { get; } = OwnerCalls.Create(pipeline, row, command, keys);
+    public OwnerCalls Parts { get; } = OwnerCalls.Create(pipeline, row, command, keys, ownerOfSlot: []);
 
     /// <summary>Returns the reply of each call in <see cref="Parts"/>.</summary>
     /// <param name="expectedBytes">The total length of the values in an earlier read, or 0.</param>

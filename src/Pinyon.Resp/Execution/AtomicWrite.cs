@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Ordering;
 using Pinyon.Procedures;
@@ -22,6 +23,7 @@ internal sealed class AtomicWrite(Pipeline pipeline, DataCommand row, StoredComm
         ProcedureKind.PlainWrite, keys, command.Encoded, pipeline.Session.Protocol, copies: false);
 
     private int _index;
+    private ItemOutcome? _outcome;
 
     /// <summary>The replies of the transaction's calls, once all have succeeded.</summary>
     private CountReply? _prepared;
@@ -60,43 +62,33 @@ internal sealed class AtomicWrite(Pipeline pipeline, DataCommand row, StoredComm
         }
     }
 
-    // The transactions of a pipeline run concurrently, so they do not become the session's transaction.
+    /// <summary>Divides the command into one call for each owner.</summary>
+    /// <inheritdoc cref="OwnerCalls.Create" path="/param[@name='ownerOfSlot']"/>
+    public ProcedureCall[] CreateCalls(Dictionary<int, string> ownerOfSlot) =>
+        OwnerCalls.Create(pipeline, row, command, keys, ownerOfSlot).Calls;
+
+    /// <summary>Stores the outcome of the command's transaction, and the reply if all its calls have run.</summary>
+    public void SetResult(in ItemOutcome outcome, CountReply? prepared)
+    {
+        _outcome = outcome;
+        _prepared = prepared;
+    }
+
     private async Task<ItemOutcome> RunTransactionAsync()
     {
-        var outcome = new ItemOutcome(new PeerResult(PeerStatus.Executed));
-        TransactionCoordinator transaction = pipeline.Group.Api.CreateTransaction(TransactionMode.Locking);
-        transaction.IsUpdate = false;
+        GroupApi group = pipeline.Group.Api;
         try
         {
             // The calls copy the command. Only a command that is alone in its pipeline is long enough to wait here.
             await pipeline.Session.Memory.ReserveValuesAsync(command.Encoded.Length);
-            await transaction.RunAsync(PrepareAsync);
-            return outcome;
+            using QueuedTransaction queued =
+                await group.TransactionQueue.EnterAsync(keys, this, command.Encoded.Length);
+            if (queued.Batch.Count > 0) await CombinedWrite.RunAsync(group, queued, this);
+            return _outcome ?? throw new CacheException(CacheFailure.OutcomeUnknown, "The command's batch has failed.");
         }
         catch (CacheException failure)
         {
             return ItemOutcome.FromError(failure);
-        }
-
-        async ValueTask<bool> PrepareAsync()
-        {
-            _prepared = null;
-            ProcedureCall[] calls = OwnerCalls.Create(pipeline, row, command, keys).Calls;
-            var reply = new CountReply();
-            foreach (ItemOutcome answer in await pipeline.Group.Api.CallAsync(transaction, calls))
-            {
-                // GetReplyAsync continues on a snapshot if an owner is embedded in an application, or has changed.
-                if (!answer.IsExecuted)
-                {
-                    outcome = answer;
-                    return false;
-                }
-
-                reply.Add(answer.Value.Span);
-            }
-
-            _prepared = reply;
-            return reply.Error is null;
         }
     }
 

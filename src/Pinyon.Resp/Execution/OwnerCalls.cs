@@ -13,16 +13,19 @@ internal sealed record OwnerCalls(ProcedureCall[] Calls, int[] CallOfKey)
     private const int MaxHeaderBytes = 32;
 
     /// <summary>Divides a command according to the present owners of its keys.</summary>
-    public static OwnerCalls Create(Pipeline pipeline, DataCommand row, StoredCommand command, CacheKey[] keys)
+    /// <param name="pipeline">The command's pipeline.</param>
+    /// <param name="row">The command's row.</param>
+    /// <param name="command">The whole command.</param>
+    /// <param name="keys">The command's keys.</param>
+    /// <param name="ownerOfSlot">Remembers the owners, so that a migration cannot put one key into two calls.</param>
+    public static OwnerCalls Create(
+        Pipeline pipeline, DataCommand row, StoredCommand command, CacheKey[] keys, Dictionary<int, string> ownerOfSlot)
     {
-        // Remember each slot's owner, so that a migration cannot put one key into two calls.
-        Dictionary<int, int> callOfSlot = [];
         List<(string Owner, List<int> KeyNumbers)> owners = [];
         int[] callOfKey = new int[keys.Length];
         for (int number = 0; number < keys.Length; number++)
         {
-            int slot = keys[number].Slot;
-            if (!callOfSlot.TryGetValue(slot, out int call)) callOfSlot[slot] = call = FindCall(slot);
+            int call = FindCall(keys[number].Slot);
             owners[call].KeyNumbers.Add(number);
             callOfKey[number] = call;
         }
@@ -33,7 +36,11 @@ internal sealed record OwnerCalls(ProcedureCall[] Calls, int[] CallOfKey)
 
         int FindCall(int slot)
         {
-            string name = pipeline.Group.Api.Local.GetOwner(slot).Name;
+            if (!ownerOfSlot.TryGetValue(slot, out string? name))
+            {
+                ownerOfSlot[slot] = name = pipeline.Group.Api.Local.GetOwner(slot).Name;
+            }
+
             int index = owners.FindIndex(each => each.Owner == name);
             if (index >= 0) return index;
             owners.Add((name, []));

@@ -194,13 +194,15 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         if (needsNoLock) return await RunOnSnapshotAsync(session, group, call, writer: null);
 
         ReadOnlyMemory<byte> replies = default;
-        await SessionTransaction.RunAsync(session, call.Kind, async transaction =>
+        await SessionTransaction.RunAsync(session, call.Kind, RunAttemptAsync, call.Keys);
+        return replies;
+
+        async ValueTask<bool> RunAttemptAsync(SessionTransaction transaction)
         {
             replies = await TryMoveAsync(session, group, call)
                 ?? await RunOnSnapshotAsync(session, group, call, transaction.Coordinator);
             return true;
-        });
-        return replies;
+        }
     }
 
     // Returns null unless the call is a single command that only moves or pops items.

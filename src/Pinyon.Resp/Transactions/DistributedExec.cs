@@ -34,13 +34,29 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     {
         bool isUnchanged = false;
         ProcedureKind kind = TransactionPart.GetKind(indexes.Select(index => queue[index]), watches.Length > 0);
-        await SessionTransaction.RunAsync(session, kind, async transaction =>
+        await SessionTransaction.RunAsync(session, kind, RunBodyAsync, FindKeys(indexes, watches));
+        return isUnchanged;
+
+        async ValueTask<bool> RunBodyAsync(SessionTransaction transaction)
         {
             transaction.DropReplies = () => DropReplies(indexes);
             isUnchanged = await RunAttemptAsync(indexes, watches);
             return isUnchanged;
-        });
-        return isUnchanged;
+        }
+    }
+
+    // Returns the keys in the session's group, or null if a command may use keys that it does not name.
+    private CacheKey[]? FindKeys(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
+    {
+        List<CacheKey> keys = [.. watches.Where(watch => watch.Key.Group == _group).Select(watch => watch.Key.Key)];
+        foreach (int index in indexes)
+        {
+            (Command row, StoredCommand call) = queue[index];
+            if (row is DataCommand data) keys.AddRange(data.GetKeys(call.Arguments));
+            else if (row is not PublishCommand) return null;
+        }
+
+        return [.. keys];
     }
 
     private async ValueTask<bool> RunAttemptAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Procedures;
 using Pinyon.Requests;
@@ -30,9 +31,16 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator, Tra
     /// <param name="session">The session.</param>
     /// <param name="kind">What the body does as a whole. If it only reads, a new transaction shares its locks.</param>
     /// <param name="body">Returns false to abort a new transaction. It runs again after each conflict.</param>
+    /// <param name="keys">
+    /// The keys that the body locks in the session's group, if they are known. A new transaction that writes then
+    /// waits in the <see cref="TransactionQueue"/> first.
+    /// </param>
     /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
     public static async ValueTask RunAsync(
-        RespSession session, ProcedureKind kind, Func<SessionTransaction, ValueTask<bool>> body)
+        RespSession session,
+        ProcedureKind kind,
+        Func<SessionTransaction, ValueTask<bool>> body,
+        CacheKey[]? keys = null)
     {
         if (session.Features.Get<SessionTransaction>() is { } open)
         {
@@ -44,7 +52,11 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator, Tra
         TransactionMode mode = kind is ProcedureKind.ReadOnly ? TransactionMode.Shared : TransactionMode.Locking;
         if (!MayWrite(session)) mode = TransactionMode.Optimistic;
 
-        TransactionCoordinator created = session.Server.Node.GetGroup(session.GroupName).Api.CreateTransaction(mode);
+        GroupApi group = session.Server.Node.GetGroup(session.GroupName).Api;
+        using QueuedTransaction? queued =
+            keys is not null && mode is TransactionMode.Locking ? await group.TransactionQueue.EnterAsync(keys) : null;
+        TransactionCoordinator created = group.CreateTransaction(mode);
+        created.Queued = queued;
         created.IsUpdate &= kind is ProcedureKind.Update;
         using var permits = new TransactionPermits(created, session.Server.Time);
         SessionTransaction transaction = session.Features.Set(new SessionTransaction(created, permits));

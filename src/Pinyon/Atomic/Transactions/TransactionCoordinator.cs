@@ -59,6 +59,12 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
     /// </summary>
     public CancellationToken CancellationToken { get; set; }
 
+    /// <summary>
+    /// The transaction's place in the queue of its keys, or null if it has none. Set it before <see cref="RunAsync"/>,
+    /// and dispose it afterwards.
+    /// </summary>
+    public QueuedTransaction? Queued { get; set; }
+
     private CancellationToken ReadCancellation => Mode is TransactionMode.Optimistic ? CancellationToken : default;
 
     /// <summary>Runs <paramref name="body"/> until an attempt commits, or the body returns false to abort.</summary>
@@ -68,6 +74,13 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
     /// <exception cref="OperationCanceledException"><see cref="CancellationToken"/> has aborted it.</exception>
     public async ValueTask RunAsync(Func<ValueTask<bool>> body)
     {
+        if (Queued is { } queued)
+        {
+            _deadline = queued.Deadline;
+            if (_deadline.Remaining == TimeSpan.Zero) throw CreateContentionError();
+            if (queued.GetContendedKeys() is [_, ..] keys) _conflict = (queued.Queue.Group, keys);
+        }
+
         for (int restarts = 0; ; restarts++)
         {
             try
@@ -95,21 +108,20 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
     {
         _hasWritten |= calls.Any(static call => call.Kind is not ProcedureKind.ReadOnly);
         Invariant.Assert(!_hasWritten || mode is TransactionMode.Locking, "Only a locking transaction writes.");
-        var deadline = Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
+        Deadline deadline = Queued?.Deadline ?? Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
         var outcomes = new ItemOutcome[calls.Length];
         for (int[] pending = [.. Enumerable.Range(0, calls.Length)]; pending.Length > 0;)
         {
             ThrowIfAborted();
-            if (deadline.Remaining == TimeSpan.Zero) throw new TransactionAbortedException(CreateContentionError());
             ItemOutcome[] answers = await SendAsync(group, Array.ConvertAll(pending, index => calls[index]));
-            foreach ((int index, ItemOutcome answer) in pending.Zip(answers))
-            {
-                outcomes[index] = answer;
-                ThrowIfFailed(group, calls[index], answer);
-            }
+            foreach ((int index, ItemOutcome answer) in pending.Zip(answers)) outcomes[index] = answer;
+            RecordConflict(group, calls, outcomes);
+            foreach (ItemOutcome answer in answers) ThrowIfFailed(answer);
 
             pending = Array.FindAll(pending, index => outcomes[index].IsPostponed);
-            if (pending.Length > 0) await Task.Delay(ResendDelay, node.TimeProvider, CancellationToken.None);
+            if (pending.Length == 0) break;
+            if (deadline.Remaining == TimeSpan.Zero) throw new TransactionAbortedException(CreateContentionError());
+            await Task.Delay(ResendDelay, node.TimeProvider, CancellationToken.None);
         }
 
         return outcomes;
@@ -129,12 +141,20 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
 
     /// <summary>
     /// Waits for a resource other than a lock. Its holder may be waiting for this transaction's locks, so they are
-    /// released first, and the transaction then restarts. The caller must retain the resource for the next attempt.
+    /// released first, and the transaction then restarts. It also leaves its queue for good. The caller must retain the
+    /// resource for the next attempt.
     /// </summary>
     public async ValueTask WaitForResourceAsync(ValueTask wait)
     {
-        bool mustRestart = !wait.IsCompleted && _attempt.HoldsLocks && Mode is not TransactionMode.Optimistic;
+        bool mustWait = !wait.IsCompleted;
+        bool mustRestart = mustWait && _attempt.HoldsLocks && Mode is not TransactionMode.Optimistic;
         if (mustRestart) await _attempt.AbortAsync();
+        if (mustWait)
+        {
+            Queued?.Dispose();
+            Queued = null;
+        }
+
         await wait;
         if (!mustRestart) return;
 
@@ -182,19 +202,27 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
         return group.ExecuteBatchAsync(request, CancellationToken.None);
     }
 
-    private void ThrowIfFailed(RequestRouter group, ProcedureCall call, in ItemOutcome outcome)
+    // All coordinators prefer the same owner. Transactions on the same keys then wait for each other there, while they
+    // have no locks, and do not meet at the other owners.
+    private void RecordConflict(RequestRouter group, ProcedureCall[] calls, ItemOutcome[] outcomes)
+    {
+        if (!Array.Exists(outcomes, static outcome => outcome.Result.Status is PeerStatus.Conflict)) return;
+        CacheKey[] keys = calls
+            .Where((_, index) => outcomes[index].Result.Status is PeerStatus.Conflict)
+            .Select(static call => call.Keys)
+            .MinBy(each => group.Local.GetOwnerName(each[0]), StringComparer.Ordinal)!;
+        _conflict = (group, keys);
+        if (Queued is { } queued && queued.Queue.Group == group) queued.RecordConflict(keys[0]);
+        OnConflict?.Invoke();
+    }
+
+    private static void ThrowIfFailed(in ItemOutcome outcome)
     {
         if (outcome.IsExecuted || outcome.IsPostponed) return;
         if (outcome.NeedsMemory || outcome.CannotRunAtOwner) return;
         if (outcome.Result.Status is PeerStatus.TookTooLong)
         {
             throw new TransactionAbortedException(outcome.Error) { IsFinal = true };
-        }
-
-        if (outcome.Result.Status is PeerStatus.Conflict)
-        {
-            _conflict = (group, call.Keys);
-            OnConflict?.Invoke();
         }
 
         throw new TransactionAbortedException(outcome.Result.Status switch

@@ -56,11 +56,14 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <summary>Returns the member that serves a slot at present.</summary>
     public Member GetOwner(int slot) => views.Current.GetCurrentOwner(slot);
 
+    /// <summary>Returns the name of the member that serves a key at present, as far as this node knows.</summary>
+    public string GetOwnerName(CacheKey key) => GetOwner(GetSlot(key.Bytes.Span)).Name;
+
     /// <summary>Returns whether one member serves all of the keys at present, as far as this node knows.</summary>
     public bool HasOneOwner(IEnumerable<CacheKey> keys) =>
         IsOnlyMember
         || HasSingleOwner
-        || !keys.DistinctBy(key => GetOwner(GetSlot(key.Bytes.Span)).Name).Skip(1).Any();
+        || !keys.DistinctBy(GetOwnerName).Skip(1).Any();
 
     /// <summary>Returns whether a transaction has locked a key on this node at the moment.</summary>
     public bool IsLocked(CacheKey key) => group.Gate.BlocksWrite(key.Hash);

@@ -28,6 +28,8 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
 
     public required TransactionTurnLimiter ReaderTurns { private get; init; }
 
+    public TransactionQueue TransactionQueue { get; } = new(router, node.TimeProvider);
+
     public required RemovalReplayer Removals { get; init; }
 
     /// <inheritdoc cref="Requests.WaitingRequests"/>
