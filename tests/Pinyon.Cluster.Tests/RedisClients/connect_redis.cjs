@@ -4,7 +4,6 @@
 
 const assert = require("node:assert/strict");
 const { after, before, beforeEach, test } = require("node:test");
-const { RedisStore } = require("connect-redis");
 const { createClient } = require("redis");
 
 const clients = process.argv.slice(2).map((url) => createClient({ url }));
@@ -12,6 +11,8 @@ const expiringIn = (seconds) => ({ cookie: { expires: new Date(Date.now() + seco
 let store, other;
 
 before(async () => {
+  // The package is only an ES module.
+  const { RedisStore } = await import("connect-redis");
   await Promise.all(clients.map((client) => client.connect()));
   [store, other] = clients.map((client) => new RedisStore({ client }));
 });
