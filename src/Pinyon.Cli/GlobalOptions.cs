@@ -7,7 +7,10 @@ namespace Pinyon.Cli;
 internal sealed class GlobalOptions
 {
     private readonly Option<string?> _node = CliCommand.TextOption(
-        "--node", "url", $"Any node's HTTP address, as URL or HOST:PORT. [PINYON_NODE, or {NodeAddress.Default}]");
+        "--node",
+        "url",
+        "Any node's HTTP address, as URL or HOST:PORT. "
+            + $"[PINYON_NODE, or the node at {NodeAddress.Default} or {LocalNodeFinder.LocalCluster}]");
 
     private readonly Option<string?> _group = CliCommand.TextOption(
         "--group", "name", "The cache group. [PINYON_GROUP, or default; all groups for top, analyze, dump and load]");
@@ -34,16 +37,18 @@ internal sealed class GlobalOptions
 
     /// <summary>Reads the options. The caller disposes the client of the returned context.</summary>
     /// <exception cref="CommandException">An option is invalid, or names a file that cannot be read.</exception>
-    public CommandContext CreateContext(ParseResult arguments, CliCommand command, CommandEnvironment environment)
+    public async Task<CommandContext> CreateContextAsync(
+        ParseResult arguments, CliCommand command, CommandEnvironment environment, CancellationToken cancellationToken)
     {
         string? group = Read(_group, "PINYON_GROUP");
         if (group is "") throw new CommandException(ExitCode.Usage, "--group cannot be empty.");
 
         string? caFile = Read(_caFile, "PINYON_CA_FILE");
-        Uri address = NodeAddress.Parse(Read(_node, "PINYON_NODE") ?? NodeAddress.Default, caFile is not null);
+        Uri? address = Read(_node, "PINYON_NODE") is { } node ? NodeAddress.Parse(node, caFile is not null) : null;
         string? token = Credentials.ReadToken(Read(_tokenFile, "PINYON_TOKEN_FILE"), GetVariable("PINYON_TOKEN"));
         TimeSpan timeout = arguments.GetValue(_timeout) ?? command.DefaultTimeout;
         HttpMessageHandler handler = environment.Handler ?? NodeClient.CreateHandler(caFile, timeout);
+        address ??= await LocalNodeFinder.FindAsync(handler, caFile is not null, timeout, cancellationToken);
         return new CommandContext
         {
             Arguments = arguments,

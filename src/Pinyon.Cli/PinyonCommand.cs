@@ -121,7 +121,7 @@ internal static class PinyonCommand
         {
             command.SetAction(async (arguments, cancellationToken) =>
             {
-                CommandContext context = options.CreateContext(arguments, command, environment);
+                CommandContext context = await options.CreateContextAsync(arguments, command, environment, cancellationToken);
                 using NodeClient client = context.Client;
                 return (int)await command.RunAsync(context, cancellationToken);
             });

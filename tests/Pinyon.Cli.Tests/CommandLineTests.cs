@@ -60,16 +60,14 @@ public sealed class CommandLineTests
         (await _cli.RunAsync(line.Split(' '))).ShouldSucceed().ShouldContain(text);
 
     [Theory]
-    [InlineData(null, "http://127.0.0.1:8080/v1/")]
-    [InlineData("", "http://127.0.0.1:8080/v1/")]
     [InlineData("9527", "http://127.0.0.1:9527/v1/")]
     [InlineData("cache1", "http://cache1:8080/v1/")]
     [InlineData("cache1:81/", "http://cache1:81/v1/")]
     [InlineData("[::1]", "http://[::1]:8080/v1/")]
     [InlineData("https://proxy/cache/", "https://proxy/cache/v1/")]
-    public async Task The_PINYON_NODE_variable_determines_the_request_URL(string? node, string url)
+    public async Task The_PINYON_NODE_variable_determines_the_request_URL(string node, string url)
     {
-        if (node is not null) _cli.Variables["PINYON_NODE"] = node;
+        _cli.Variables["PINYON_NODE"] = node;
 
         await _cli.RunAsync("get", "a");
 

@@ -12,8 +12,8 @@ internal sealed class TestCli
 
     public TestCli(string address) => Variables["PINYON_NODE"] = address;
 
-    public TestCli(Func<HttpRequestMessage, CancellationToken, Task<HttpResponseMessage>> respond) =>
-        _respond = respond;
+    public TestCli(Func<HttpRequestMessage, CancellationToken, Task<HttpResponseMessage>> respond)
+        : this("127.0.0.1:8080") => _respond = respond;
 
     public TestCli(Func<HttpRequestMessage, HttpResponseMessage> respond)
         : this((request, _) => Task.FromResult(respond(request)))
