@@ -226,6 +226,7 @@ internal static class ServerHost
             options.HttpSecurity.TokensFile, groups, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time)
         {
             WrongTokens = provider.GetRequiredService<WrongTokenReporter>(),
+            RefusesPublicClients = options.HttpSecurity.RefusesPublicClients,
         });
         if (options.HttpSecurity.Certificate is { } certificate)
         {

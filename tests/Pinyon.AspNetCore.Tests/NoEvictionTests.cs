@@ -74,7 +74,11 @@ public sealed class NoEvictionTests
         nodes,
         pinyon => pinyon
             .Configure(options => options.MemoryBytes = MemoryBytes)
-            .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.EvictionScope = EvictionScope.None),
+            .AddGroup(PinyonNodeOptions.DefaultGroup, group =>
+            {
+                group.EvictionScope = EvictionScope.None;
+                group.ReplicaCount = 0;
+            }),
         test);
 
     /// <summary>Writes new keys until one fails as out of memory, and returns the number of stored keys.</summary>

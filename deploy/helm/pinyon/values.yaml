@@ -27,6 +27,7 @@ secretName: pinyon
 
 # Whether clients need a token. The chart generates the Secret RELEASE-tokens, whose keys "app" (read and write) and
 # "admin" (metrics, the dashboard and "pinyon doctor") hold one token each, and keeps them across upgrades.
+# Without tokens, clients with public addresses, such as IPv6 pods, need allow-public: "on" in settings.
 tokens: true
 # The name of a Secret that you create instead, which holds a token file under the key "tokens". Set it if you deploy
 # the output of "helm template", as Argo CD does, because that command generates new tokens each time.

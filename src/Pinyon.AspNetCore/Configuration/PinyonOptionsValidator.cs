@@ -23,6 +23,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     private const string Insecure = nameof(PinyonOptions.InsecurePeers);
     private const string Memory = nameof(PinyonOptions.MemoryBytes);
     private const string InFlight = nameof(PinyonOptions.MaxInFlightBytes);
+    private const string Groups = nameof(PinyonOptions.Groups);
 
     /// <summary>
     /// The validation rules, each with the options that it depends on. A rule is skipped if one of those options could
@@ -41,6 +42,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (ValidateOwnAddress, [Members, Peer, Advertised]),
         (ValidateAdvertisedEndpointIsUsed, [Members, Seeds, Dns, Etcd, Peer]),
         (ValidateIdentity, [Name, Secret, Certificate]),
+        (ValidateReplicaCounts, [Groups, Members, Seeds]),
         (ValidatePeerPortIsProtected, [Peer, Secret, SecretText, Certificate, Insecure]),
         (ValidateMemory, [Memory]),
     ];
@@ -50,6 +52,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     [
         (ValidateNode, []),
         (ValidateServers, []),
+        (ValidateReplicaCounts, [Groups]),
         (ValidateIdentity, [Name, Secret, Certificate]),
         (ValidateMemory, [Memory]),
     ];
@@ -204,6 +207,34 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         yield return $"{options.Describe(nameof(options.MinMembers))} is {options.MinMembers}, but "
             + $"{options.Describe(Members)} lists only {options.Members.Count}; lower it, or list more members.";
     }
+
+    // Neither count is a safe default. Without a replica, a crash loses the entries that the user wants to keep. With
+    // one, half as many of them fit.
+    private static IEnumerable<string> ValidateReplicaCounts(PinyonOptions options)
+    {
+        string[] groups = [.. options.Groups.OfType<GroupOptions>()
+            .Where(group => group.NeedsReplicaCount)
+            .Select(group => $"'{group.Name}'")];
+        if (groups.Length == 0 || !ExpectsOtherNodes(options)) yield break;
+
+        string subject = groups is [var only]
+            ? $"The group {only} protects entries from eviction, so in a cluster it must state its replica count."
+            : $"The groups {string.Join(", ", groups)} protect entries from eviction, so in a cluster each must state "
+                + "its replica count.";
+        yield return $"{subject} Set {options.Describe(nameof(GroupOptions.ReplicaCount))} to 1 to keep the entries "
+            + "when a member crashes, which takes twice the memory. Or set it to 0 to accept that a crash loses that "
+            + "member's entries, so that counters restart and locks are granted again.";
+    }
+
+    // A node that only waits for others can be a single server. It never gets a member that has not made the choice.
+    private static bool ExpectsOtherNodes(PinyonOptions options) => ClusterPlan.Of(options).Kind switch
+    {
+        ClusterKind.Alone => false,
+        ClusterKind.Static => options.Members.Count > 1,
+        ClusterKind.Gossip => options.MinMembers > 1
+            || options.Seeds.Any(seed => !MemberAddresses.AreSame(seed, OwnAddress.Resolve(options))),
+        _ => true,
+    };
 
     private static IEnumerable<string> ValidateOwnAddress(PinyonOptions options)
     {

@@ -29,4 +29,7 @@ internal static partial class ConnectionLog
         "The TLS handshake of the Redis client {Client} failed. Check that the client uses TLS (rediss://), and that "
             + "it trusts this node's certificate. {Reason}")]
     public static partial void HandshakeFailed(ILogger logger, EndPoint? client, string reason);
+
+    [LoggerMessage(7, LogLevel.Warning, "Refused the Redis client {Client}. {Reason}")]
+    public static partial void Denied(ILogger logger, EndPoint? client, string reason);
 }

@@ -1,3 +1,4 @@
+using System.Net;
 using Pinyon.Procedures;
 
 namespace Pinyon.Resp.Connections;
@@ -69,6 +70,11 @@ internal sealed record RespOptions
 
     /// <summary>Checks the tokens of clients, or null if clients need none.</summary>
     public IRespAuthenticator? Authenticator { get; init; }
+
+    /// <summary>
+    /// Receives the remote and the local endpoint of a new connection, and returns the reason to refuse it, or null.
+    /// </summary>
+    public Func<EndPoint?, EndPoint?, string?>? FindDenial { get; init; }
 
     /// <summary>
     /// Counts a new connection against a limit that it shares with the host's other ports. The result is disposed when

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using Microsoft.Extensions.Logging;
 using Pinyon.Resp.Codec;
 
@@ -158,6 +159,15 @@ internal sealed class RespServer : IAsyncDisposable
     /// <returns>The connection's session, or null if the connection was refused.</returns>
     public RespSession? Accept(IConnectionTransport transport, bool isClusterMode)
     {
+        if (Options.FindDenial?.Invoke(transport.RemoteEndPoint, transport.LocalEndPoint) is { } denial)
+        {
+            // The log has the reason too, because a client of a port with TLS only sees its connection close.
+            ConnectionLog.Denied(Logger, transport.RemoteEndPoint, denial);
+            transport.Send(Encoding.UTF8.GetBytes($"-DENIED {denial}\r\n"));
+            transport.Dispose();
+            return null;
+        }
+
         RespConnection? connection = null;
         IDisposable? permit = null;
         lock (_lock)

@@ -1,10 +1,10 @@
 namespace Pinyon.Server.Access;
 
 /// <summary>The reason for refusing a request because of its bearer token, as RFC 6750 specifies.</summary>
-/// <param name="Status">401 if the token is missing or unknown, or 403 if the token lacks a permission.</param>
-/// <param name="Challenge">The value of the <c>WWW-Authenticate</c> header.</param>
+/// <param name="Status">401 if the token is missing or unknown, or 403 if the client lacks a permission.</param>
+/// <param name="Challenge">The value of the <c>WWW-Authenticate</c> header, or null if no token would help.</param>
 /// <param name="Message">The explanation for the client. It never names a cache group.</param>
-internal sealed record AccessDenial(int Status, string Challenge, string Message)
+internal sealed record AccessDenial(int Status, string? Challenge, string Message)
 {
     public static AccessDenial UnknownToken { get; } =
         new(StatusCodes.Status401Unauthorized, "Bearer error=\"invalid_token\"", "The token is not valid.");
@@ -13,6 +13,9 @@ internal sealed record AccessDenial(int Status, string Challenge, string Message
         StatusCodes.Status401Unauthorized,
         "Bearer",
         "This node refuses all tokens, because it cannot use its token file. The node's log says why.");
+
+    public static AccessDenial PublicClient { get; } =
+        new(StatusCodes.Status403Forbidden, Challenge: null, PublicClientDetector.RefusalMessage);
 
     public static AccessDenial MissingToken(ClientPermissions required) => new(
         StatusCodes.Status401Unauthorized,

@@ -30,7 +30,7 @@ internal sealed class ClientGrant
         }
     }
 
-    /// <summary>All permissions. Every client of a node without a token file has this grant.</summary>
+    /// <summary>All permissions, which a node without a token file gives to the clients that it serves.</summary>
     public static ClientGrant Unlimited { get; } = new([new TokenScope(ClientPermissions.All, [])]);
 
     /// <summary>The empty grant of a client that sent no token.</summary>
@@ -42,11 +42,15 @@ internal sealed class ClientGrant
     /// <summary>The empty grant of every HTTP and gRPC client while the token file cannot be used.</summary>
     public static ClientGrant UnusableTokenFile { get; } = new([]);
 
+    /// <summary>The empty grant of a client with a public address, on a node without a token file.</summary>
+    public static ClientGrant PublicClient { get; } = new([]);
+
     /// <summary>The token's name in the token file, or null if the client has no valid token.</summary>
     public string? TokenName { get; init; }
 
     /// <summary>Whether the client has a valid token, or needs none.</summary>
-    public bool IsAuthenticated => this != MissingToken && this != UnknownToken && this != UnusableTokenFile;
+    public bool IsAuthenticated =>
+        this != MissingToken && this != UnknownToken && this != UnusableTokenFile && this != PublicClient;
 
     /// <summary>Returns the name under which an analysis lists the sender of a request.</summary>
     public string? GetClientName(HttpContext request) => TokenName ?? request.Connection.RemoteIpAddress?.ToString();
@@ -109,6 +113,7 @@ internal sealed class ClientGrant
         if (this == MissingToken) return AccessDenial.MissingToken(required);
         if (this == UnknownToken) return AccessDenial.UnknownToken;
         if (this == UnusableTokenFile) return AccessDenial.UnusableTokenFile;
+        if (this == PublicClient) return AccessDenial.PublicClient;
         return AccessDenial.MissingPermission(required, _groupPermissions.Count > 0 ? suffixIfLimited : "");
     }
 }

@@ -7,7 +7,7 @@ namespace Pinyon.Server.Access;
 
 /// <summary>
 /// Authenticates HTTP requests by their bearer token (RFC 6750), and determines their permissions. If no token file is
-/// configured, every request has all permissions.
+/// configured, a request has all permissions, or none if it comes from a public address.
 /// </summary>
 /// <remarks>
 /// A token is valid only while the file demonstrably lists it. At startup, any mistake in the file is an error. After a
@@ -47,6 +47,9 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
     public bool IsEnabled => _tokens is not null;
 
+    /// <inheritdoc cref="HttpSecurity.RefusesPublicClients"/>
+    public bool RefusesPublicClients { get; init; }
+
     /// <summary>Counts and logs the unknown tokens of all ports.</summary>
     public WrongTokenReporter? WrongTokens { get; init; }
 
@@ -64,8 +67,15 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <param name="protocol">The name of the request's protocol, for the log.</param>
     public ClientGrant Authenticate(HttpContext context, string protocol)
     {
+        ConnectionInfo connection = context.Connection;
+        if (RefusesPublicClients
+            && PublicClientDetector.IsPublic(connection.RemoteIpAddress, connection.LocalIpAddress))
+        {
+            return ClientGrant.PublicClient;
+        }
+
         ClientGrant grant = Authenticate(context.Request.Headers.Authorization);
-        if (grant == ClientGrant.UnknownToken) WrongTokens?.Report(protocol, context.Connection.RemoteIpAddress);
+        if (grant == ClientGrant.UnknownToken) WrongTokens?.Report(protocol, connection.RemoteIpAddress);
         return grant;
     }
 

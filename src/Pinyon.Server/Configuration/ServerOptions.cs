@@ -68,8 +68,8 @@ internal sealed class ServerOptions
 
     /// <summary>The warning about <see cref="HasOpenAccess"/>, or null.</summary>
     public string? OpenAccessWarning => HasOpenAccess
-        ? "Anyone who reaches this node can read, change and clear the cache, because it listens on a network "
-            + "address without --tokens."
+        ? $"Anyone who reaches this node {(HttpSecurity.RefusesPublicClients ? "from a private network " : "")}can "
+            + "read, change and clear the cache, because it listens on a network address without --tokens."
         : null;
 
     public required CompatibilityApiOptions CompatibilityApis { get; init; }

@@ -109,8 +109,7 @@ internal sealed class ServerOptionsReader
         _settings.RejectMisspelledGroups(
             _settings.Read("--demo", Switch) ? DatabaseNames.All.Add(DemoScoresLoader.GroupName) : DatabaseNames.All);
         ProtectPeerPort();
-        _node.ClientGroupDefaults = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup };
-        ApplyGroupDefaults(_node.ClientGroupDefaults);
+        _node.ClientGroupDefaults = CreateClientGroupDefaults();
         ValidateMidpointSettings();
         ApplyMemoryPlan();
 
@@ -302,6 +301,17 @@ internal sealed class ServerOptionsReader
         }
     }
 
+    private GroupOptions CreateClientGroupDefaults()
+    {
+        var defaults = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup };
+        ApplyGroupDefaults(defaults);
+
+        // Clients cannot know that --eviction-scope protects their entries, so their groups follow the group default,
+        // as the Redis databases do.
+        if (defaults.NeedsReplicaCount) defaults.ReplicaCount = _node.GetOrAddGroup(defaults.Name).ReplicaCount;
+        return defaults;
+    }
+
     private static Parsed<int> ParseReplicaCount(string text)
     {
         Parsed<int> count = WholeNumber(text);
@@ -356,6 +366,7 @@ internal sealed class ServerOptionsReader
         if (IsConfigured(demo.Name)) return;
         demo.CapacityShare = DemoCapacityShare;
         ApplyGroupDefaults(demo);
+        if (demo.NeedsReplicaCount) demo.ReplicaCount = 0;
 
         bool IsConfigured(string name) => _groups.Exists(group => group.Options.Name == name);
     }
@@ -420,7 +431,10 @@ internal sealed class ServerOptionsReader
         TryLoad("--tokens", LoadTokens);
         bool allowsAnonymousLeave = _settings.Read("--allow-leave", Switch);
         if (tokens is not null) WarnAboutTokenSettings(allowsAnonymousLeave);
-        return new HttpSecurity(files, tokens, ReadAllowedHosts(), tokens is not null || allowsAnonymousLeave);
+        return new HttpSecurity(files, tokens, ReadAllowedHosts(), tokens is not null || allowsAnonymousLeave)
+        {
+            RefusesPublicClients = !_settings.Read("--allow-public", Switch) && tokens is null,
+        };
 
         TokenAuthenticator LoadTokens()
         {
@@ -532,6 +546,7 @@ internal sealed class ServerOptionsReader
             return reader?.Find(key)?.Subject ?? OptionError.Describe(key, group);
         }
 
+        if (key is nameof(GroupOptions.ReplicaCount)) return "the group's replicas option or --replicas";
         if (key is nameof(PinyonOptions.Members) && !_settings.IsGiven("--static")) key = "MembersFile";
 
         // Find the flag for the option. If the option is a whole configuration section, such as Etcd, use the first

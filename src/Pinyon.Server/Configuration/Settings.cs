@@ -15,6 +15,10 @@ internal static class Settings
         + "machine that can reach the node can join the cluster. Add --peer-secret-file to prevent that. A node with "
         + "--tokens or --http-cert refuses to start with such an unprotected peer port.";
 
+    private const string OpensToNetwork = "With 0.0.0.0 or [::], every machine in a private network that can reach "
+        + "this node can read and write the cache, unless --tokens is set. Public addresses need --tokens or "
+        + "--allow-public.";
+
     private const string HidesSdcsKeys = "The node also serves cache keys directly at /KEY (the SDCS API). A key that "
         + "starts with this URL prefix cannot be read that way; request it at /sdcs/KEY instead.";
 
@@ -65,18 +69,15 @@ internal static class Settings
             { DefaultText = "the machine's host name", Summary = "Unique name of this node" },
         new("--http [ADDR:]PORT", "The address and port on which this node serves HTTP clients. A port without an "
             + "address listens on 127.0.0.1.",
-            "With 0.0.0.0 or [::], every machine that can reach this node can read and write the cache, unless "
-            + "--tokens is set.") { Default = "127.0.0.1:8080", Summary = "Endpoint for clients (127.0.0.1:8080)" },
+            OpensToNetwork) { Default = "127.0.0.1:8080", Summary = "Endpoint for clients (127.0.0.1:8080)" },
         new("--grpc [ADDR:]PORT", "The address and port on which this node serves gRPC clients. A port without an "
             + "address listens on 127.0.0.1. --http-cert, --tokens, --max-body and --max-connections apply to this "
             + "port too.",
-            "With 0.0.0.0 or [::], every machine that can reach this node can read and write the cache, unless "
-            + "--tokens is set.") { DefaultText = "none, gRPC is off", Summary = "Endpoint for gRPC clients" },
+            OpensToNetwork) { DefaultText = "none, gRPC is off", Summary = "Endpoint for gRPC clients" },
         new("--resp [ADDR:]PORT", "The address and port on which this node serves Redis clients. A port without an "
             + "address listens on 127.0.0.1. --http-cert, --tokens, --max-body and --max-connections apply to this "
             + "port too.",
-            "With 0.0.0.0 or [::], every machine that can reach this node can read and write the cache, unless "
-            + "--tokens is set.")
+            OpensToNetwork)
             { DefaultText = "none, the Redis protocol is off", Summary = "Endpoint for Redis clients" },
         new("--notify-keyspace-events CLASSES", "The keyspace notifications that the cluster publishes to Redis "
             + "clients, in the letters of Redis's setting. Ex, for example, reports expired keys.",
@@ -119,7 +120,11 @@ internal static class Settings
             + "(read, write or admin) for the whole node or for some cache groups. Clients must then send the header "
             + "Authorization: Bearer TOKEN. Create a token with --new-token. The file is reloaded every second. "
             + "Without a peer secret, a peer certificate or --insecure-peers, the peer port stays closed.")
-            { DefaultText = "none, every client may do everything except stop the node" },
+            { DefaultText = "none, clients in private networks may do everything except stop the node" },
+        new("--allow-public on|off", "Lets clients with public addresses use this node without --tokens. Otherwise "
+            + "such a node serves only its own machine and private networks, and answers health probes from anywhere.",
+            "Anyone who reaches a client port can then read and write the cache. Use it only behind a firewall, for "
+            + "example if your own machines or pods have global IPv6 addresses."),
         new("--allowed-hosts NAME,...", "The names that clients may use in the Host header, in addition to IP "
             + "addresses and the machine's local names, such as localhost and host.docker.internal. *.example.com "
             + "allows all subdomains, and * allows every name. Requests with another name fail with 403.",
@@ -254,8 +259,8 @@ internal static class Settings
             "With a replica, entries survive the crash of their owner, but use twice the memory, and writes wait for "
             + "another member.")
         {
-            DefaultText = "1; 0 for groups with an origin or with entries that may not be evicted, and with the flags "
-                + "of other caches",
+            DefaultText = "1; 0 for groups with an origin, and with the flags of other caches; none in a cluster for "
+                + "groups with entries that may not be evicted",
         },
         new("--placement NAME", "The default placement of groups, and thus of all Redis databases: sharded divides a "
             + "group's keys among all members, and single-owner keeps each group on one member.",
@@ -269,7 +274,8 @@ internal static class Settings
         new("--eviction-scope NAME", "The entries that groups may evict by default: all, volatile for only those that "
             + "expire, or none. These correspond to Redis's allkeys, volatile and noeviction policies.",
             "Entries that may not be evicted can use three quarters of their group's guaranteed memory. Further writes "
-            + "of such entries fail until some are deleted.")
+            + "of such entries fail until some are deleted. In a cluster, such a group also needs --replicas, or its "
+            + "own replicas option.")
             { Default = "all" },
         new("--midpoint-old-percent PERCENT", "The midpoint-lru eviction policy keeps new entries in an old segment, "
             + "which is evicted first, until a hit promotes them. This setting is the size of that segment, as a "

@@ -88,8 +88,14 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
             FirstSessionId = RandomNumberGenerator.GetInt32(1, SessionIdRanges) * SessionIdsPerRange,
             Authenticator = tokens.IsEnabled ? new RespAuthenticator(tokens) : null,
             AcquirePermit = () => connections.TryAcquireActive(),
+            FindDenial = tokens.RefusesPublicClients ? DenyPublicClient : null,
         };
     }
+
+    private static string? DenyPublicClient(EndPoint? client, EndPoint? server) =>
+        PublicClientDetector.IsPublic((client as IPEndPoint)?.Address, (server as IPEndPoint)?.Address)
+            ? PublicClientDetector.RefusalMessage
+            : null;
 
     private IEnumerable<RespEndpoint> GetEndpoints()
     {

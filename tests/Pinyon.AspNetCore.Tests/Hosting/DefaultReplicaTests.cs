@@ -14,7 +14,6 @@ public sealed class DefaultReplicaTests
         ["plain"] = pinyon => pinyon.AddGroup(Group),
         ["typed"] = pinyon => pinyon.AddTypedGroup<string>(Group),
         ["loader"] = pinyon => pinyon.AddGroup(Group, group => group.Loader = (_, _, _) => new(LoadResult.NotFound)),
-        ["volatile"] = pinyon => pinyon.AddGroup(Group, group => group.EvictionScope = EvictionScope.Volatile),
         ["output"] = pinyon => pinyon.AddOutputCache(Group),
         ["hybrid"] = pinyon => pinyon.AddHybridCache(),
         ["none"] = pinyon => pinyon.AddGroup(Group, group => group.ReplicaCount = 0),
@@ -22,8 +21,7 @@ public sealed class DefaultReplicaTests
 
     public static TheoryData<string, int> Counts => new()
     {
-        { "plain", 1 }, { "typed", 1 }, { "loader", 0 }, { "volatile", 0 }, { "output", 0 }, { "hybrid", 0 },
-        { "none", 0 },
+        { "plain", 1 }, { "typed", 1 }, { "loader", 0 }, { "output", 0 }, { "hybrid", 0 }, { "none", 0 },
     };
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;

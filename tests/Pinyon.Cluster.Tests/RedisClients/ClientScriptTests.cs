@@ -78,7 +78,7 @@ public sealed class ClientScriptTests(SharedClusters clusters)
     [Fact]
     public async Task The_Symfony_test_script_passes_with_volatile_eviction_and_a_single_owner()
     {
-        string[] flags = ["--eviction-scope", "volatile", "--placement", "single-owner"];
+        string[] flags = ["--eviction-scope", "volatile", "--replicas", "1", "--placement", "single-owner"];
         await using var cluster = new RedisCluster(3) { Flags = flags, HasHashTags = false };
         await cluster.StartNodeAsync(0);
         await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));

@@ -21,7 +21,7 @@ public sealed class TagInvalidationTests(ITestOutputHelper output)
     [InlineData("laravel_cache.php", true)]
     public async Task Invalidation_leaves_no_tagged_entry_while_a_node_restarts(string script, bool restartsAtOnce)
     {
-        await using var cluster = new RedisCluster(3) { Flags = ["--eviction-scope", "volatile"] };
+        await using var cluster = new RedisCluster(3) { Flags = ["--eviction-scope", "volatile", "--replicas", "1"] };
         await cluster.StartNodeAsync(0);
         await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));
         await cluster.SettleAsync(0, 1, 2);

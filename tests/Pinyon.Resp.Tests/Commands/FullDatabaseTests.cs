@@ -115,6 +115,7 @@ public sealed class FullDatabaseTests
             .AddGroup(PinyonNodeOptions.DefaultGroup, group =>
             {
                 group.EvictionScope = scope;
+                group.ReplicaCount = 0;
                 group.UseHashTags = true;
             }));
 

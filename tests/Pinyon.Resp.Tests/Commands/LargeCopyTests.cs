@@ -97,5 +97,9 @@ public sealed class LargeCopyTests
         cluster => test(cluster.Connect()),
         node => node
             .Configure(options => options.MemoryBytes = 1 << 20)
-            .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.EvictionScope = scope));
+            .AddGroup(PinyonNodeOptions.DefaultGroup, group =>
+            {
+                group.EvictionScope = scope;
+                group.ReplicaCount = 0;
+            }));
 }

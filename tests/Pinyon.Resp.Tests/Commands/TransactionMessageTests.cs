@@ -122,5 +122,6 @@ public sealed class TransactionMessageTests
         {
             group.Placement = placement;
             group.EvictionScope = EvictionScope.None;
+            group.ReplicaCount = 0;
         }));
 }

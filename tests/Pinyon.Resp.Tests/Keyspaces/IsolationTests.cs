@@ -345,7 +345,11 @@ public sealed class IsolationTests
                     """);
             },
             node => node.Configure(options => options.MemoryBytes = 4 << 20)
-                .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.EvictionScope = EvictionScope.None));
+                .AddGroup(PinyonNodeOptions.DefaultGroup, group =>
+                {
+                    group.EvictionScope = EvictionScope.None;
+                    group.ReplicaCount = 0;
+                }));
 
     [Fact]
     [Trait("Tier", "integration")]

@@ -60,6 +60,14 @@ internal sealed class HostNetwork : IDisposable
         }
     }
 
+    /// <summary>Gives a host a further address, which the other hosts of this network can reach.</summary>
+    public void AddAddress(Host host, string address)
+    {
+        bool isIPv6 = address.Contains(':', StringComparison.Ordinal);
+        Configure(host, $"ip addr add {address} dev router {(isIPv6 ? "nodad" : "")}");
+        Configure(_router, $"ip route add {address} via {(isIPv6 ? host.IPv6Address : host.Address)}");
+    }
+
     /// <summary>Runs shell commands on a host, whose network interface is named <c>router</c>.</summary>
     public void Configure(Host host, string commands) => Configure(_networks[host.Number - 1], commands);
 

@@ -8,7 +8,11 @@ namespace Pinyon.Server.Configuration.Values;
 /// <param name="AllowedHosts">The host name patterns of <c>--allowed-hosts</c>; empty if the flag is not set.</param>
 /// <param name="AllowsLeave">Whether clients may stop the node with <c>POST /leavez</c>.</param>
 internal sealed record HttpSecurity(
-    HttpCertificateFiles? Certificate, string? TokensFile, ImmutableArray<string> AllowedHosts, bool AllowsLeave);
+    HttpCertificateFiles? Certificate, string? TokensFile, ImmutableArray<string> AllowedHosts, bool AllowsLeave)
+{
+    /// <summary>Whether all client ports refuse clients with public addresses, apart from health probes.</summary>
+    public bool RefusesPublicClients { get; init; }
+}
 
 /// <summary>The full paths of the PEM files for TLS on the HTTP endpoints.</summary>
 /// <param name="Certificate">The certificate, followed by any intermediate certificates.</param>

@@ -113,8 +113,8 @@ public sealed class GroupOptions
 
     /// <summary>
     /// The number of members that store each entry in addition to its owner, from 0 to 3. Replicas take over when the
-    /// owner fails. The default is 1. It is 0 for a group with a loader, for the groups of <c>HybridCache</c> and the
-    /// output cache, and for a group whose <see cref="EvictionScope"/> does not include all entries.
+    /// owner fails. The default is 1. It is 0 for a group with a loader, and for the groups of <c>HybridCache</c> and
+    /// the output cache. In a cluster, a group whose <see cref="EvictionScope"/> protects entries must set the number.
     /// </summary>
     /// <remarks>
     /// Each replica costs another copy of the data and one more call per write. A write waits up to one second for an
@@ -193,7 +193,8 @@ public sealed class GroupOptions
     /// <summary>The entries that may be evicted when the group is full. The default is all entries.</summary>
     /// <remarks>
     /// The other entries, including their replicas, may use three quarters of the group's guaranteed share of a node's
-    /// memory (<see cref="CapacityShare"/>). A write that would exceed that limit fails as out of memory.
+    /// memory (<see cref="CapacityShare"/>). A write that would exceed that limit fails as out of memory. In a cluster,
+    /// a group that protects entries must also set <see cref="ReplicaCount"/>, or the node does not start.
     /// </remarks>
     public EvictionScope EvictionScope
     {
@@ -272,6 +273,9 @@ public sealed class GroupOptions
         { HasDefaultReplica: true } => ReplicaChoice.OneByDefault,
         _ => ReplicaChoice.NoneByDefault,
     };
+
+    /// <summary>Whether the group protects entries from eviction, and nobody has set its replica count.</summary>
+    internal bool NeedsReplicaCount => _replicaCount is null && !AllowsDefaultReplica(EvictionScope);
 
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
 

@@ -52,7 +52,7 @@ internal static class GroupSettings
     public static GroupSetting ReplicaCount { get; } = Integer.Bind(nameof(GroupOptions.ReplicaCount),
         group => group.ReplicaCount, (group, value) => group.ReplicaCount = value,
         "The number of members that store each entry in addition to its owner: 0 to 3. The default is 0 for a group "
-        + "with an origin, or with entries that may not be evicted.");
+        + "with an origin. In a cluster, a group with entries that may not be evicted has no default.");
 
     public static GroupSetting UseHashTags { get; } = Fixed(Switch.Bind(nameof(GroupOptions.UseHashTags),
         group => group.UseHashTags, (group, value) => group.UseHashTags = value,
