@@ -121,30 +121,18 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
 
     private string Publication => database.Options.Publication;
 
-    /// <summary>Selects the server of all later queries, and returns a connection string with only that host.</summary>
-    /// <remarks>A replication connection refuses several hosts, and must reach the server that is inspected.</remarks>
-    public async Task<string> SelectPrimaryAsync(CancellationToken token)
+    /// <summary>Selects the server of all later queries.</summary>
+    public async Task<PrimaryServer> SelectPrimaryAsync(CancellationToken token)
     {
-        var settings = new NpgsqlConnectionStringBuilder(database.ConnectionString);
-        if (settings.Host?.Contains(',', StringComparison.Ordinal) is true)
-        {
-            settings.TargetSessionAttributes = "primary";
-            settings.Pooling = false;
-            await using var connection = new NpgsqlConnection(settings.ConnectionString);
-            await connection.OpenAsync(token);
-            settings.Host = connection.Host;
-            settings.Port = connection.Port;
-            settings.Pooling = true;
-        }
-
-        settings.Remove("Target Session Attributes");
-        string primary = settings.ConnectionString;
+        PrimaryServer primary = await PrimaryServer.SelectAsync(database, token);
 
         // Planning the queries of the catalog costs far more than running them.
-        settings.MaxAutoPrepare = 8;
-        settings.AutoPrepareMinUsages = 2;
-        settings.Options += " -c plan_cache_mode=force_generic_plan -c jit=off";
-        _source = NpgsqlDataSource.Create(settings);
+        _source = primary.CreateDataSource(settings =>
+        {
+            settings.MaxAutoPrepare = 8;
+            settings.AutoPrepareMinUsages = 2;
+            settings.Options += " -c plan_cache_mode=force_generic_plan -c jit=off";
+        });
         return primary;
     }
 

@@ -1,7 +1,10 @@
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
+using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Discovery;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -10,10 +13,6 @@ namespace Pinyon.EntityFrameworkCore.PostgreSql;
 /// <summary>The database whose changes a listener follows.</summary>
 internal sealed class FollowedDatabase
 {
-    // The server ends a session whose client is frozen or gone, which drops its slot. Creating a slot waits for running
-    // transactions without noticing the client, so that wait has its own timeout.
-    private const string SessionSettings = "-c wal_sender_timeout=30s -c lock_timeout=10s";
-
     /// <summary>The name by which the context knows the database, and which the tags contain.</summary>
     public required string Name { get; init; }
 
@@ -22,7 +21,8 @@ internal sealed class FollowedDatabase
     /// <summary>The cache key of the lease, which is equal for all instances that would do the same work.</summary>
     public required string LeaseKey { get; init; }
 
-    public required string ConnectionString { get; init; }
+    /// <summary>Returns the current login, whose password can be an access token that expires.</summary>
+    public required Func<CancellationToken, Task<NpgsqlLogin>> GetLoginAsync { get; init; }
 
     /// <summary>The tables of the context's model.</summary>
     public required ITable[] Tables { get; init; }
@@ -47,17 +47,8 @@ internal sealed class FollowedDatabase
                 + "AddPostgreSqlListener.");
         }
 
-        var settings = new NpgsqlConnectionStringBuilder(
-            options.ConnectionString ?? context.Database.GetConnectionString())
-        {
-            ApplicationName = "pinyon",
-            Pooling = true,
-            MinPoolSize = 0,
-            NoResetOnClose = true,
-        };
-        settings.Options = $"{settings.Options} {SessionSettings}";
-
         // Tenants on different servers can have databases of the same name.
+        var settings = new NpgsqlConnectionStringBuilder(options.ConnectionString);
         bool hasOwnSettings = options.ConnectionString is not null;
         string followed = hasOwnSettings ? settings.Database ?? settings.Username ?? "" : connection.Database;
         string name = options.DatabaseName ?? followed;
@@ -68,11 +59,32 @@ internal sealed class FollowedDatabase
             Name = name,
             ContextName = typeof(TContext).Name,
             LeaseKey = $"{server}/{name}/{options.Publication}/{typeof(TContext).FullName}/{groups}",
-            ConnectionString = settings.ConnectionString,
+            GetLoginAsync = token => hasOwnSettings
+                ? Task.FromResult(
+                    new NpgsqlLogin { ConnectionString = settings.ConnectionString, Password = settings.Password })
+                : GetContextLoginAsync<TContext>(services, token),
             Tables = [.. context.Model.GetRelationalModel().Tables],
             MemberTables =
                 [MemberTableName.DefaultName, .. services.GetServices<MemberTableName>().Select(table => table.Name)],
             Options = options,
         };
+    }
+
+    private static async Task<NpgsqlLogin> GetContextLoginAsync<TContext>(
+        IServiceProvider services, CancellationToken token)
+        where TContext : DbContext
+    {
+        await using AsyncServiceScope scope = services.CreateAsyncScope();
+        TContext context = scope.ServiceProvider.GetRequiredService<TContext>();
+
+        // An interceptor can supply the credentials when the connection is opened.
+        CoreOptionsExtension? core = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>();
+        if (core?.Interceptors?.OfType<IDbConnectionInterceptor>().Any() is true)
+        {
+            await context.Database.OpenConnectionAsync(token);
+            await context.Database.CloseConnectionAsync();
+        }
+
+        return await NpgsqlLogin.ReadAsync(context.Database.GetDbConnection(), token);
     }
 }

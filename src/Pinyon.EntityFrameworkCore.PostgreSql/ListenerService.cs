@@ -3,6 +3,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Pinyon.EntityFrameworkCore.Accounting;
 using Pinyon.EntityFrameworkCore.Counters;
+using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 using Pinyon.FrontEnds;
 
@@ -78,6 +79,7 @@ internal sealed class ListenerService(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        BackgroundQueries.Begin();
         using IDisposable subscription = node.Channels.Subscribe(ResignationChannel, _ =>
         {
             _resignation.TrySetResult();

@@ -117,14 +117,14 @@ internal sealed class LogFollower(
         try
         {
             // 1. Check the setup, and create the slot.
-            string primary = await inspector.SelectPrimaryAsync(token);
+            PrimaryServer primary = await inspector.SelectPrimaryAsync(token);
             await CheckServerAsync(token);
             PublicationVersion = await GetPublicationVersionAsync(token);
             _replicationGrant = await inspector.GetReplicationGrantAsync(token);
             _identity = await inspector.GetIdentityAsync(token);
             _reports = new RecentReports(CounterReader.GetDatabaseId(_identity!, database.Name));
             reporter?.AddReportHandler(_reports.Add);
-            await using var connection = new LogicalReplicationConnection(primary);
+            await using LogicalReplicationConnection connection = primary.CreateReplicationConnection();
             _connection = connection;
             connection.WalReceiverStatusInterval = MonitorInterval;
             await connection.Open(token);
@@ -164,7 +164,7 @@ internal sealed class LogFollower(
         // Npgsql reports the server's orderly shutdown as a protocol error.
         NpgsqlException and not PostgresException when StartPosition > 0 => EndedProblem,
         _ => $"The listener failed ({exception.Message}); check the server, and set the listener's ConnectionString if "
-            + "the context uses a data source or a connection pooler.",
+            + "the context uses a connection pooler.",
     };
 
     private async Task<ServerState> CheckServerAsync(CancellationToken token)

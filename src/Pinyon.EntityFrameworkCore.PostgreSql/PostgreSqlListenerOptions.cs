@@ -4,9 +4,9 @@ namespace Pinyon;
 public sealed class PostgreSqlListenerOptions
 {
     /// <summary>
-    /// The connection string of the primary server, for a role with the <c>REPLICATION</c> attribute. The default is
-    /// the context's connection string. Set this option if the context uses a data source or a connection pooler, or
-    /// to follow one of several databases that the context uses. Of several hosts, the listener selects the primary.
+    /// The connection string of the primary server, for a role with the <c>REPLICATION</c> attribute. By default, the
+    /// listener logs in as the context does. Set this option if the context uses a connection pooler, or to follow one
+    /// of several databases that the context uses. Of several hosts, the listener selects the primary.
     /// </summary>
     public string? ConnectionString { get; set; }
 

@@ -53,7 +53,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             bool isRaw = source is CommandSource.ExecuteSqlRaw or CommandSource.FromSqlQuery;
             ITable[]? declared = isRaw ? ChangeDeclarations.Find(context) : null;
             _changes = FootprintRecorder.Find(CommandText).GetChanges(command, declared);
-            if (CanProbe(parameterObject)) AddWrittenRows((parameterObject.Logger as CommandObserver)?.Probe, _changes);
+            if (CanProbe(parameterObject)) (parameterObject.Logger as CommandObserver)?.Probe?.MarkLastCommand();
         }
 
         return command;
@@ -140,16 +140,6 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     }
 
     protected override RelationalDataReader CreateRelationalDataReader() => new ObservedReader();
-
-    private static void AddWrittenRows(CommitProbe? probe, ChangeSet changes)
-    {
-        if (probe?.PrepareLastCommand() is not { } values) return;
-
-        foreach (IGrouping<ITable, string> rows in changes.UnreadRows)
-        {
-            foreach (string key in rows) values.AddRow(rows.Key, key);
-        }
-    }
 
     private async Task<RelationalDataReader> ExecuteObservedReaderAsync(
         RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken)

@@ -56,15 +56,14 @@ public sealed class CommitProbeTests(PostgresServer postgres) : IClassFixture<Po
     }
 
     [Theory]
-    [InlineData("pg_stat_get_xact_tuples_inserted", true)]
-    [InlineData("pg_stat_get_xact_tuples_inserted", false)]
-    [InlineData("query_to_xml", true)]
-    public async Task Only_the_first_write_fails_after_the_server_has_lost_a_function(string function, bool saves)
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Only_the_first_write_fails_after_the_server_has_lost_a_function(bool saves)
     {
         string connection = await postgres.NewDatabaseAsync();
         await using Shop shop = await Shop.StartAsync(connection);
         await shop.ReadCountersAsync();
-        await ExecuteAsync(connection, $"ALTER FUNCTION {function} RENAME TO hidden");
+        await ExecuteAsync(connection, "ALTER FUNCTION pg_stat_get_xact_tuples_inserted RENAME TO hidden");
         await Record.ExceptionAsync(() => WriteAsync(cents: 6));
 
         (await WriteAsync(cents: 7)).ShouldBe(1);

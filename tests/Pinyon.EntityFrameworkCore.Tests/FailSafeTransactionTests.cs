@@ -142,6 +142,7 @@ public sealed class FailSafeTransactionTests(PostgresServer postgres) : IClassFi
             CREATE FUNCTION pg_current_xact_id_if_assigned() RETURNS xid8 LANGUAGE plpgsql AS 'BEGIN RAISE SQLSTATE
             ''57014''; END'
             """);
+        await shop.ReadCountersAsync();
         return shop;
     }
 }

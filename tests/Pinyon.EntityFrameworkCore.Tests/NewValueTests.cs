@@ -12,7 +12,7 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
     [Fact]
     public async Task The_read_has_the_same_text_for_every_row_and_fetches_only_columns_that_can_be_tags()
     {
-        await using Shop shop = await StartWithoutAccountingAsync(DatabaseKind.PostgreSql);
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.PostgreSql));
         await using ShopContext db = shop.Open();
         List<string> reads = [];
         using var trace = new Activity("test");
@@ -92,7 +92,7 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
     [MemberData(nameof(Databases.Kinds), MemberType = typeof(Databases))]
     public async Task A_commit_returns_while_another_writer_locks_its_table(DatabaseKind kind)
     {
-        await using Shop shop = await StartWithoutAccountingAsync(kind);
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         await using ShopContext blocker = shop.OpenUnobserved();
         await blocker.Database.OpenConnectionAsync();
         DbConnection locking = blocker.Database.GetDbConnection();
@@ -161,12 +161,6 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
         else db.Attach(new Offer { Id = id }).Entity.Cents = 999;
         await db.SaveChangesAsync();
     }
-
-    // With accounting, a save to PostgreSQL returns its values itself.
-    private async Task<Shop> StartWithoutAccountingAsync(DatabaseKind kind) => await Shop.StartAsync(
-        await databases.NewAsync(kind),
-        configure: pinyon =>
-            pinyon.AddEntityFrameworkCore<ShopContext>(options => options.MaxStaleness = Timeout.InfiniteTimeSpan));
 
     private sealed class CommitObserver(Action onCommitted) : DbTransactionInterceptor
     {

@@ -14,6 +14,9 @@ public sealed class PostgresServer : IAsyncDisposable
 
     private string? _latestConnectionString;
 
+    /// <summary>The connection string of a database that exists once the server has started.</summary>
+    public string Connection => _server.Connection;
+
     /// <summary>Returns the connection string of a database that does not exist yet.</summary>
     /// <param name="settings">Further settings of the connection string.</param>
     /// <remarks>

@@ -298,6 +298,7 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
             CREATE FUNCTION pg_current_xact_id_if_assigned() RETURNS xid8 LANGUAGE sql
             AS 'SELECT {beforeProof}; SELECT pg_catalog.pg_current_xact_id_if_assigned()'
             """);
+        await shop.ReadCountersAsync();
         return shop;
     }
 

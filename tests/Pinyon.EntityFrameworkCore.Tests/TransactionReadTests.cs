@@ -16,7 +16,7 @@ public sealed class TransactionReadTests(PostgresServer postgres) : IClassFixtur
     public async Task A_read_is_cached_unless_its_snapshot_can_be_older_than_the_factory(
         IsolationLevel level, bool isBegunByFactory, int loads)
     {
-        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using Shop shop = await StartAccountingAsync();
         for (int request = 0; request < 20; request++)
         {
             await using ShopContext db = shop.Open();
@@ -37,7 +37,7 @@ public sealed class TransactionReadTests(PostgresServer postgres) : IClassFixtur
     public async Task A_read_in_an_ambient_transaction_is_cached_only_at_READ_COMMITTED(
         System.Transactions.IsolationLevel level, bool isCached)
     {
-        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using Shop shop = await StartAccountingAsync();
         var options = new TransactionOptions { IsolationLevel = level };
         using (new TransactionScope(TransactionScopeOption.Required, options, TransactionScopeAsyncFlowOption.Enabled))
         {
@@ -54,7 +54,7 @@ public sealed class TransactionReadTests(PostgresServer postgres) : IClassFixtur
     public async Task A_read_in_a_transaction_that_writes_is_not_cached(string when)
     {
         const string write = """UPDATE "Products" SET "Cents" = 7""";
-        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using Shop shop = await StartAccountingAsync();
         await using ShopContext db = shop.Open();
         await using (await db.Database.BeginTransactionAsync())
         {
@@ -81,7 +81,7 @@ public sealed class TransactionReadTests(PostgresServer postgres) : IClassFixtur
     [Fact]
     public async Task A_buffered_result_that_outlives_its_rolled_back_transaction_is_not_cached()
     {
-        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using Shop shop = await StartAccountingAsync();
         await using ShopContext db = shop.Open();
         await db.Database.BeginTransactionAsync();
         await db.Brands.ExecuteUpdateAsync(set => set.SetProperty(brand => brand.Rank, 7));
@@ -119,5 +119,12 @@ public sealed class TransactionReadTests(PostgresServer postgres) : IClassFixtur
         await shop.ReadAsync("price:1", db => db.Labels.AsEnumerable().Sum(_ => db.Products.Max(p => p.Cents)));
 
         (await shop.HasPriceAsync(1)).ShouldBeTrue();
+    }
+
+    private async Task<Shop> StartAccountingAsync()
+    {
+        Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await shop.ReadCountersAsync();
+        return shop;
     }
 }

@@ -24,6 +24,14 @@ internal sealed record CounterReading(
 
     /// <summary>The time until which the reading allows hits, on the clock by which entries expire.</summary>
     public required long ValidUntil { get; init; }
+
+    /// <summary>
+    /// The milliseconds by which the counters may be older than usual, because of <see cref="BusySessions"/>.
+    /// </summary>
+    public long Lag { get; init; }
+
+    /// <summary>The time until which the counters allow hits of a table that no listener follows.</summary>
+    public long ConfirmsUntil => ValidUntil - Lag;
 }
 
 /// <summary>The state of one table in a <see cref="CounterReading"/>.</summary>

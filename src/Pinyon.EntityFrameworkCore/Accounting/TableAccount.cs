@@ -52,7 +52,7 @@ internal sealed class TableAccount
     /// <summary>The counter from which all changes are explained. A value with a lower position may be stale.</summary>
     public long AccountedFrom { get; private set; }
 
-    /// <summary>The <see cref="CounterReading.ValidUntil"/> of the latest reading that has confirmed the set.</summary>
+    /// <summary>The <see cref="CounterReading.ConfirmsUntil"/> of the latest reading that has confirmed it.</summary>
     public long ConfirmedUntil { get; private set; }
 
     public AccountedRange Range => new(AccountedFrom, _proven);
@@ -146,7 +146,7 @@ internal sealed class TableAccount
         _commits.RemoveAll(commit => _baseline.After.Includes(commit.Transaction));
         _samples.Clear();
         UnexplainedSince = null;
-        ConfirmedUntil = _baseline.ValidUntil;
+        ConfirmedUntil = _baseline.ConfirmsUntil;
     }
 
     private void Confirm(Sample sample)
@@ -154,7 +154,7 @@ internal sealed class TableAccount
         _proven = sample.Counter == ExpectAtLeast(sample.Reading) ? sample.Counter : _confirmed;
         _confirmed = sample.Counter;
         _doubtfulRows = 0;
-        ConfirmedUntil = sample.Reading.ValidUntil;
+        ConfirmedUntil = sample.Reading.ConfirmsUntil;
     }
 
     // Returns the rows by which a counter is certainly too high, or the negative rows by which it is too low, or zero.

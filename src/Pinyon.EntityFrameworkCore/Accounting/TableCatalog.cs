@@ -10,10 +10,12 @@ internal sealed class TableCatalog
     private readonly ILookup<string, Relation> _byName;
     private readonly Dictionary<uint, uint> _parents = [];
 
+    /// <summary>The relations whose counters can lack changes, so that they confirm no entry.</summary>
+    private readonly HashSet<uint> _unreliable;
+
     // Every save asks these questions about each of its tables.
     private readonly ConcurrentDictionary<string, uint[]> _storage = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<(string Name, bool Cascades), uint[]?> _derivedTables = new();
-    private readonly ConcurrentDictionary<string, List<CatalogColumn>?> _columns = new(StringComparer.Ordinal);
 
     public TableCatalog(IReadOnlyCollection<Relation> relations)
     {
@@ -24,15 +26,16 @@ internal sealed class TableCatalog
             foreach (uint child in parent.Children) _parents[child] = parent.Id;
         }
 
-        HasDeferrableTrigger = relations.Any(relation => relation.HasDeferrableTrigger);
+        _unreliable = [.. FindUnreliable(relations).Select(relation => relation.Id)];
+        CountedTables = SelectCounted(relations);
         Sets = [.. _byName.SelectMany(CreateSets)];
     }
 
     /// <summary>The sets of tables that can be accounted for.</summary>
     public TableSet[] Sets { get; }
 
-    /// <summary>Whether any table has a trigger that can run after a transaction's last statement.</summary>
-    public bool HasDeferrableTrigger { get; }
+    /// <summary>The object IDs of all tables and partitions that have counters.</summary>
+    public uint[] CountedTables { get; }
 
     public static string Normalize(string name) => name.ToLowerInvariant();
 
@@ -55,12 +58,14 @@ internal sealed class TableCatalog
     public uint[]? FindDerivedTables(string name, bool cascades) => _derivedTables.GetOrAdd(
         (name, cascades), static (key, self) => self.SearchDerivedTables(key.Name, key.Cascades), this);
 
-    /// <summary>
-    /// Returns the columns that all relations of a name have. Returns null if they differ, or if a read can wait for a
-    /// lock that a write has not taken, such as that of a partition or of a table that a policy reads.
-    /// </summary>
-    public List<CatalogColumn>? FindColumns(string name) =>
-        _columns.GetOrAdd(name, static (key, self) => self.SearchColumns(key), this);
+    /// <summary>Returns the integer and GUID columns of the tables of a name, or null if they are unknown.</summary>
+    public IEnumerable<string>? FindTagColumns(string name)
+    {
+        Relation[] named = [.. _byName[Normalize(name)]];
+        bool areTables = named.All(
+            each => each is { Kind: RelationKind.Counted or RelationKind.Partitioned, IsPartition: false });
+        return areTables && named.Length > 0 ? named.SelectMany(each => each.TagColumns) : null;
+    }
 
     private static uint[] SelectCounted(IEnumerable<Relation> relations) =>
         [.. relations.Where(each => each.Kind is RelationKind.Counted).Select(each => each.Id)];
@@ -75,19 +80,24 @@ internal sealed class TableCatalog
         return written.Concat(derived).Any(each => each.HasTrigger) ? null : SelectCounted(derived);
     }
 
-    private List<CatalogColumn>? SearchColumns(string name)
+    // The worker of a subscription can keep its counts to itself for any time, including those of its triggers.
+    // Extensions that build on inheritance, such as TimescaleDB, also keep rows in tables that do not inherit.
+    private IEnumerable<Relation> FindUnreliable(IReadOnlyCollection<Relation> relations)
     {
-        IEnumerable<Relation> named = _byName[Normalize(name)];
-        List<CatalogColumn>? columns = named.FirstOrDefault()?.Columns;
-        bool arePlain = named.All(each => each is { Kind: RelationKind.Counted, Children: [], Reads: [] });
-        return arePlain && named.All(each => each.Columns.SequenceEqual(columns!)) ? columns : null;
+        List<Relation> subscribed = Reach(relations.Where(each => each.IsSubscribed), each => each.Children);
+        if (subscribed.Exists(each => each.HasReplicaTrigger)) return relations;
+
+        IEnumerable<Relation> inherited = relations.Where(
+            each => each is { Kind: not RelationKind.Partitioned, Children.Count: > 0 });
+        IEnumerable<Relation> uncounted = relations.Where(each => each.Kind is RelationKind.Uncounted);
+        return [.. subscribed, .. Reach(inherited, each => each.Children), .. uncounted];
     }
 
     private IEnumerable<TableSet> CreateSets(IGrouping<string, Relation> named)
     {
         List<Relation> sources = Reach(named, each => each.Children.Concat(each.Reads));
         bool isCounted = sources.TrueForAll(
-            each => each.Kind is not RelationKind.Uncounted && each.Reads.TrueForAll(_relations.ContainsKey));
+            each => !_unreliable.Contains(each.Id) && each.Reads.TrueForAll(_relations.ContainsKey));
         if (!isCounted) yield break;
 
         uint[] tables = SelectCounted(sources);
@@ -134,10 +144,14 @@ internal sealed record Relation(uint Id, string Name, RelationKind Kind)
     /// <summary>Whether a write runs a trigger or a rule.</summary>
     public bool HasTrigger { get; init; }
 
-    public bool HasDeferrableTrigger { get; init; }
+    /// <summary>Whether the table has a trigger that runs for the rows of a subscription.</summary>
+    public bool HasReplicaTrigger { get; init; }
 
-    /// <summary>The columns of a table in their order, including the dropped ones.</summary>
-    public List<CatalogColumn> Columns { get; } = [];
+    /// <summary>Whether a subscription to another database writes the table.</summary>
+    public bool IsSubscribed { get; init; }
+
+    /// <summary>The names of the integer and GUID columns of a table that is no partition.</summary>
+    public List<string> TagColumns { get; } = [];
 
     /// <summary>The partitions, and the tables that inherit from this one.</summary>
     public List<uint> Children { get; } = [];
@@ -151,19 +165,9 @@ internal sealed record Relation(uint Id, string Name, RelationKind Kind)
     public List<uint> Cascades { get; } = [];
 }
 
-/// <summary>A column of a <see cref="Relation"/>.</summary>
-/// <param name="Name">The name.</param>
-/// <param name="Number">The position, from 1.</param>
-/// <param name="CanBeTag">Whether the column holds integers or GUIDs.</param>
-/// <param name="AvoidsScan">Whether the column leads the primary key of a table without row-level security.</param>
-/// <param name="IsIrregular">
-/// Whether reading the column evaluates an expression, or it can become an integer without a rewrite of its table.
-/// </param>
-internal sealed record CatalogColumn(string Name, int Number, bool CanBeTag, bool AvoidsScan, bool IsIrregular);
-
 internal enum RelationKind
 {
-    /// <summary>A table or materialized view that has counters.</summary>
+    /// <summary>An ordinary table, which has counters.</summary>
     Counted,
 
     /// <summary>A table whose rows are all in its partitions.</summary>
@@ -172,7 +176,7 @@ internal enum RelationKind
     View,
 
     /// <summary>
-    /// A foreign table, or one of another storage engine, whose rows can change without being counted.
+    /// Anything else, such as a foreign table or one of another storage engine, whose changes may not be counted.
     /// </summary>
     Uncounted,
 }

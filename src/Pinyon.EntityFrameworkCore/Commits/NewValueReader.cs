@@ -9,8 +9,7 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// <remarks>
 /// The entities cannot supply these values: an entity may be a stub, another writer may have moved its row, and the
 /// writer's model may lack a column by which another model queries. If a later commit has already changed a row again,
-/// the values in between no longer matter, because a query that saw the row then has its row tag. On PostgreSQL,
-/// a <see cref="Counters.NewValueProbe"/> has usually read the rows already.
+/// the values in between no longer matter, because a query that saw the row then has its row tag.
 /// </remarks>
 internal static class NewValueReader
 {

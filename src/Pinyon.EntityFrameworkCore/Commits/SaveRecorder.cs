@@ -87,26 +87,11 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
                 probe.AddOwnRows(command.TableName, count: 1);
             }
 
-            // Without a transaction of EF Core, the earlier batches have committed and released their locks.
+            // Without a transaction of EF Core, the earlier batches have committed by themselves.
             bool isFirst = commands.Count == batch.ModificationCommands.Count;
-            bool holdsLocks = isFirst || connection.CurrentTransaction is not null;
-            if (!batch.AreMoreBatchesExpected && holdsLocks && probe?.PrepareLastCommand() is { } values)
-            {
-                AddWrittenRows(commands, values);
-            }
-
+            bool isOneTransaction = isFirst || connection.CurrentTransaction is not null;
+            if (!batch.AreMoreBatchesExpected && isOneTransaction) probe?.MarkLastCommand();
             yield return batch;
-        }
-    }
-
-    private static void AddWrittenRows(List<IReadOnlyModificationCommand> commands, NewValueProbe values)
-    {
-        foreach (IReadOnlyModificationCommand command in commands)
-        {
-            if (command is { Table: { } table, StoreStoredProcedure: null, EntityState: not EntityState.Deleted })
-            {
-                values.AddRow(table, FindKey(command, table));
-            }
         }
     }
 

@@ -12,8 +12,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>
 /// Adds a statement to the commands of one save, <c>ExecuteUpdate</c> or <c>ExecuteDelete</c>. The statement makes
-/// PostgreSQL publish the transaction's counters at the commit, and returns them with the transaction's ID. If the
-/// write is a whole transaction, its last statement also returns the rows' new values.
+/// PostgreSQL publish the transaction's counters at the commit, and returns them with the transaction's ID.
 /// </summary>
 /// <remarks>
 /// The statement is a <c>SELECT</c> that is cheap to plan. Its error would fail the write, so it uses only what
@@ -24,8 +23,14 @@ internal sealed class CommitProbe : IDisposable
     /// <summary>The name of the first column, which tells the statement's result from those of EF Core.</summary>
     private const string FirstColumn = "pinyon counters";
 
-    /// <summary>The most tables that the statement names. For more, it searches the catalog.</summary>
-    private const int MaxNamedTables = 16;
+    /// <summary>The most tables that get their own terms, which are cheaper to plan than a subquery.</summary>
+    private const int MaxTerms = 16;
+
+    /// <summary>
+    /// The most tables that the statement lists. For more, it finds the written ones among the transaction's locks,
+    /// which costs less, unless the server is busy, because PostgreSQL copies the locks of all sessions for that.
+    /// </summary>
+    private const int MaxListedTables = 128;
 
     [ThreadStatic]
     private static StringBuilder? _threadBuilder;
@@ -36,7 +41,6 @@ internal sealed class CommitProbe : IDisposable
     private readonly DbConnection _connection;
     private readonly CountedRows _rows;
     private readonly bool _isWholeTransaction;
-    private NewValueProbe? _values;
     private bool _isBeforeLastCommand;
     private bool _isInDoubt;
 
@@ -109,25 +113,13 @@ internal sealed class CommitProbe : IDisposable
     public void Doubt() => _isInDoubt = true;
 
     /// <summary>Records that the next command is the write's last one, and that all targets have been added.</summary>
-    /// <returns>The probe to which the caller adds the written rows, or null if they can still change.</returns>
-    public NewValueProbe? PrepareLastCommand()
-    {
-        // In the application's own transaction, a later command can change the rows unseen, as a deferred trigger can.
-        if (!_isWholeTransaction) return null;
-
-        _isBeforeLastCommand = true;
-        bool mayDefer = _rows.RunsTriggers && _rows.Positions.Catalog.HasDeferrableTrigger;
-        bool canRead = !mayDefer && _functions.CanReadRows;
-        return _values = canRead ? new NewValueProbe(_rows.Positions) : null;
-    }
+    public void MarkLastCommand() => _isBeforeLastCommand = _isWholeTransaction;
 
     /// <summary>Appends the statement to a command, if possible. This probe must then execute the command.</summary>
     public bool TryAppendTo(DbCommand command)
     {
         bool isLast = _isBeforeLastCommand;
         _isBeforeLastCommand = false;
-        if (!isLast) _values = null;
-
         _isInDoubt |= _unanswered is not null;
         if (command.Connection != _connection || !AllowsSeveralStatements(command))
         {
@@ -141,7 +133,6 @@ internal sealed class CommitProbe : IDisposable
         bool isTerminated = lastLine is [.., ';'] && !lastLine.Contains("--", StringComparison.Ordinal);
         StringBuilder sql = TakeBuilder().Append(isTerminated ? "\nSELECT " : "\n;SELECT ");
         AppendCounters(sql);
-        _values?.AppendTo(sql, command);
         if (isLast && _rows.HasOnlyOwnRows && _functions.CanLogMessages) AppendMarkers(sql);
         command.CommandText = Concat(command.CommandText, text.Length, sql);
         return true;
@@ -199,19 +190,17 @@ internal sealed class CommitProbe : IDisposable
             if (IsAtAnswer(reader) && (isAsync ? await reader.ReadAsync(_cancellation) : reader.Read()))
             {
                 _unanswered = null;
-                _values?.OnAnswer(reader, firstColumn: 1);
                 OnCounters(reader.GetString(0));
             }
         }
         while (isAsync ? await reader.NextResultAsync(_cancellation) : reader.NextResult());
     }
 
-    /// <summary>Adds the counted rows and the new values of a write, if they are known, to its changes.</summary>
+    /// <summary>Adds the counted rows of a write to its changes, and spares them a needless read.</summary>
     public void AddResultsTo(ChangeSet changes)
     {
         changes.Counted = _isInDoubt || _unanswered is not null || _rows.Transaction == 0 ? null : _rows;
-        changes.SkipReads(table => _rows.Positions.FindProbed(table) is { HasValues: false });
-        _values?.AddValuesTo(changes);
+        changes.SkipReads(_rows.Positions.HasNoValues);
     }
 
     /// <summary>Stops the probes of later writes if the server may have refused the appended statement.</summary>
@@ -221,11 +210,7 @@ internal sealed class CommitProbe : IDisposable
         if (_unanswered is not null && cause is not null && ProbeFunctions.IsRefusal(cause)) _monitor.OnRefusedProbe();
     }
 
-    public void Dispose()
-    {
-        _observer.Probe = null;
-        if (_values is { IsCatalogOutdated: true }) _monitor.Refresh();
-    }
+    public void Dispose() => _observer.Probe = null;
 
     private static bool IsAtAnswer(DbDataReader reader) => reader.FieldCount > 0 && reader.GetName(0) is FirstColumn;
 
@@ -269,15 +254,19 @@ internal sealed class CommitProbe : IDisposable
     private void AppendCounters(StringBuilder sql)
     {
         sql.Append($"concat_ws(' ', pg_stat_force_next_flush(), {CounterReader.ServerRun}, txid_current_if_assigned()");
-        if (_rows.Tables is { Count: <= MaxNamedTables } tables)
+        IReadOnlyCollection<uint> tables = _rows.Tables;
+        if (tables.Count <= MaxTerms)
         {
             foreach (uint table in tables) AppendRowCount(sql.Append(", ").Append(table).Append(", "), table, "'");
         }
         else
         {
-            sql.Append(", (SELECT string_agg(concat(oid, ' ', n), ' ') FROM pg_class, LATERAL (SELECT ");
-            AppendRowCount(sql, "oid", quote: "");
-            sql.Append(") AS c (n) WHERE oid >= 16384 AND relkind = 'r' AND n > 0)");
+            bool isListed = tables.Count <= MaxListedTables;
+            sql.Append(", (SELECT string_agg(concat(relation, ' ', n), ' ') FROM ");
+            if (isListed) sql.Append("unnest('{").AppendJoin(',', tables).Append("}'::oid[]) AS relation");
+            else sql.Append("(SELECT relation FROM pg_lock_status() WHERE pid = pg_backend_pid()) AS locks");
+            AppendRowCount(sql.Append(", LATERAL (SELECT "), "relation", quote: "");
+            sql.Append(") AS c (n) WHERE n > 0)");
         }
 
         sql.Append($") AS \"{FirstColumn}\"");
@@ -300,7 +289,6 @@ internal sealed class CommitProbe : IDisposable
         {
             _monitor.Refresh();
             _isInDoubt = true;
-            _values = null;
         }
 
         if (words.Length % 2 != 0) return;

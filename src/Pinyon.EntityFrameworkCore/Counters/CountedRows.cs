@@ -29,8 +29,13 @@ internal sealed class CountedRows(DatabaseMonitor monitor, DatabasePositions pos
     /// <summary>PostgreSQL's ID of the transaction, or 0 while it is unknown.</summary>
     public ulong Transaction { get; private set; }
 
-    /// <summary>The object IDs of the tables whose counters are needed, or null for all tables.</summary>
-    public HashSet<uint>? Tables => _derived is null ? null : [.. _written.Keys, .. _derived];
+    /// <summary>The object IDs of the tables whose counters are needed.</summary>
+    public IReadOnlyCollection<uint> Tables => _derived switch
+    {
+        null => positions.Catalog.CountedTables,
+        { Count: 0 } => _written.Keys,
+        _ => [.. _written.Keys.Union(_derived)],
+    };
 
     public bool RunsTriggers => _derived is null;
 

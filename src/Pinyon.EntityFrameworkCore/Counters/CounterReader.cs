@@ -23,9 +23,6 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
     /// <summary>The first version of PostgreSQL in which a session can publish its counters at once.</summary>
     public const int MinVersion = 15;
 
-    private const string Settings = "Pooling=false;Enlist=false;Max Auto Prepare=0;Timeout=5;"
-        + "Command Timeout=5;Application Name=pinyon-counters";
-
     // The objects of users have IDs from 16384.
     private const string Relations = """
         WITH own AS (SELECT * FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p', 'v', 'm', 'f', 'c')
@@ -45,6 +42,7 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             UNION ALL SELECT xmin FROM pg_inherits WHERE inhrelid IN (SELECT oid FROM own)
             UNION ALL SELECT xmin FROM pg_proc WHERE oid >= 16384 AND pronamespace IN (SELECT oid FROM schemas)
             UNION ALL SELECT xmin FROM pg_enum
+            UNION ALL SELECT srrelid::text::xid FROM pg_subscription_rel
             UNION ALL SELECT xmin FROM schemas) AS versions (version)
         """;
 
@@ -58,16 +56,34 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             ARRAY(SELECT xmin FROM pg_trigger WHERE tgrelid >= '16384'),
             ARRAY(SELECT xmin FROM pg_policy), ARRAY(SELECT xmin FROM pg_inherits),
             ARRAY(SELECT xmin FROM pg_proc WHERE oid >= '16384'),
-            ARRAY(SELECT xmin FROM pg_enum), ARRAY(SELECT xmin FROM pg_namespace)), 0)
+            ARRAY(SELECT xmin FROM pg_enum), ARRAY(SELECT xmin FROM pg_namespace),
+            ARRAY(SELECT srrelid FROM pg_subscription_rel)), 0)
+        """;
+
+    // Servers that imitate or distribute PostgreSQL report one of its version numbers, but not in its exact words.
+    private const string RecognitionQuery = """
+        SELECT version() ~ '^PostgreSQL [0-9][0-9a-z.]*[ ,].*compiled by .*, [0-9]+-bit$'
+        """;
+
+    // Any role sees the database, the role and the locks of a session, and each transaction locks its virtual ID. The
+    // workers of autovacuum have no role. In a procedure, the statement is older than its transaction.
+    private const string BusySessionsQuery = """
+        SELECT pid, CASE WHEN is_shown AND xact_start IS NOT NULL
+            THEN (extract(epoch FROM clock_timestamp() - least(xact_start, query_start)) * 1000)::int8 END
+        FROM pg_stat_get_activity(NULL),
+            LATERAL (SELECT backend_type = 'client backend' AND state <> 'disabled') AS details (is_shown)
+        WHERE datid = (SELECT oid FROM pg_database WHERE datname = current_database())
+            AND usesysid IS NOT NULL AND pid <> pg_backend_pid()
+            AND CASE WHEN is_shown THEN state <> 'idle'
+                ELSE pid IN (SELECT pid FROM pg_lock_status() WHERE locktype = 'virtualxid') END
         """;
 
     // A statement takes its snapshot before it reads the counters. The recovery from a crash resets them without a new
     // run of the server, and shows in the time at which those of the background writer were reset.
     private const string ReadingColumns = $"""
         current_setting('transaction_isolation') = 'read committed',
-        pg_is_in_recovery(),
-        current_setting('track_counts')::bool AND version() NOT LIKE '%-YB-%'
-            AND NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'citus'),
+        {HostList.IsPassedOverSql},
+        current_setting('track_counts')::bool AND NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'citus'),
         {ServerRun} || ' ' || oid,
         concat(extract(epoch FROM pg_stat_get_db_stat_reset_time(oid)), ' ',
             extract(epoch FROM pg_stat_get_bgwriter_stat_reset_time())),
@@ -81,8 +97,10 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
     private const string ReadingEnd =
         "FROM pg_database WHERE datname = current_database(); SELECT pg_current_snapshot()::text";
 
-    private const string ReadingQuery = $"SELECT {ReadingColumns} {ReadingEnd}";
-    private const string VersionedReadingQuery = $"SELECT {ReadingColumns}, ({CatalogVersionQuery}) {ReadingEnd}";
+    // The sessions come first, because one that is no longer busy has published its counts.
+    private const string ReadingStart = $"{BusySessionsQuery}; SELECT {ReadingColumns}";
+    private const string ReadingQuery = $"{ReadingStart} {ReadingEnd}";
+    private const string VersionedReadingQuery = $"{ReadingStart}, ({CatalogVersionQuery}) {ReadingEnd}";
 
     // The heap is the access method with the ID 2. A function that is not immutable can read any table. A domain has
     // the output function of its base type. A dropped column has no type.
@@ -92,19 +110,16 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         {Relations}
         SELECT oid::int8, relname::text,
             CASE WHEN relkind = 'v' THEN 'View' WHEN relkind = 'p' THEN 'Partitioned'
-                WHEN relam = 2 THEN 'Counted' ELSE 'Uncounted' END,
+                WHEN relkind = 'r' AND relam = 2 THEN 'Counted' ELSE 'Uncounted' END,
             relispartition, relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND NOT tgisinternal),
-            EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND NOT tgisinternal AND tgdeferrable)
+            EXISTS (SELECT FROM pg_trigger WHERE tgrelid = own.oid AND tgenabled IN ('R', 'A')),
+            oid IN (SELECT srrelid FROM pg_subscription_rel)
         FROM own WHERE relkind <> 'c';
         {Relations}
-        SELECT attrelid::int8, attname::text, attnum::int4,
-            typoutput IN ('int2out'::regproc, 'int4out'::regproc, 'int8out'::regproc, 'uuid_out'::regproc) IS TRUE,
-            NOT relrowsecurity
-                AND EXISTS (SELECT FROM pg_index WHERE indrelid = own.oid AND indisprimary AND indkey[0] = attnum),
-            attgenerated = 'v' OR typoutput IN (SELECT typoutput FROM pg_cast JOIN pg_type s ON s.oid = castsource
-                WHERE castmethod = 'b' AND casttarget = 'int4'::regtype) IS TRUE
-        FROM own JOIN pg_attribute ON attrelid = own.oid LEFT JOIN pg_type t ON t.oid = atttypid
-        WHERE relkind = 'r' AND NOT relispartition AND attnum > 0 ORDER BY attnum;
+        SELECT attrelid::int8, attname::text
+        FROM own JOIN pg_attribute ON attrelid = own.oid JOIN pg_type t ON t.oid = atttypid
+        WHERE relkind IN ('r', 'p') AND NOT relispartition AND attnum > 0
+            AND typoutput IN ('int2out'::regproc, 'int4out'::regproc, 'int8out'::regproc, 'uuid_out'::regproc);
         SELECT inhparent::int8, inhrelid::int8 FROM pg_inherits;
         SELECT confrelid::int8, conrelid::int8 FROM pg_constraint
         WHERE contype = 'f' AND (confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r'));
@@ -118,6 +133,7 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         COMMIT
         """;
 
+    private readonly BusySessions _busySessions = new();
     private DbConnection? _connection;
     private (string Version, TableCatalog Catalog)? _catalog;
 
@@ -132,6 +148,9 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
 
     /// <summary>A closed connection of the application, whose settings and credentials this reader uses.</summary>
     public required DbConnection Template { get; set; }
+
+    /// <summary>The hosts among which the application has chosen this server, or null if it has no choice.</summary>
+    public HostList? Hosts { get; set; }
 
     /// <summary>The result of <see cref="DatabaseIdentity"/> in the latest reading.</summary>
     public string Identity { get; private set; } = "";
@@ -195,6 +214,14 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         return text;
     }
 
+    private static async Task<List<(int, long?)>> ReadSessionsAsync(DbDataReader rows, CancellationToken token)
+    {
+        List<(int, long?)> sessions = [];
+        while (await rows.ReadAsync(token)) sessions.Add((rows.GetInt32(0), rows.GetValue(1) as long?));
+        await rows.NextResultAsync(token);
+        return sessions;
+    }
+
     // The text has three numbers for each table: its ID, its file and its rows.
     private static Dictionary<uint, TableCounter> ParseCounters(string text) => text
         .Split(' ', StringSplitOptions.RemoveEmptyEntries)
@@ -204,13 +231,16 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
 
     private async Task<DbConnection> ConnectAsync(CancellationToken token)
     {
-        DbConnection connection = NpgsqlDriver.Clone(Template, Settings + address.GetHostSettings());
+        string host = address.GetHostSettings();
+        DbConnection connection = await NpgsqlDriver.OpenSideConnectionAsync(Template, host, token);
         try
         {
-            await connection.OpenAsync(token);
             string major = string.Concat(connection.ServerVersion.TakeWhile(char.IsAsciiDigit));
             bool isRecent = int.TryParse(major, CultureInfo.InvariantCulture, out int version) && version >= MinVersion;
-            return isRecent ? connection : throw new UncountedException(ShortLifeNotices.NoCounters);
+            await using DbCommand recognition = connection.CreateCommand();
+            recognition.CommandText = RecognitionQuery;
+            bool isKnown = isRecent && await recognition.ExecuteScalarAsync(token) is true;
+            return isKnown ? connection : throw new UncountedException(ShortLifeNotices.NoCounters);
         }
         catch (Exception)
         {
@@ -236,6 +266,7 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         if (_needsTransaction) sql = $"BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; {sql}; COMMIT";
         await using DbCommand command = CreateCommand(sql);
         await using DbDataReader rows = await command.ExecuteReaderAsync(token);
+        long lag = _busySessions.Observe(await ReadSessionsAsync(rows, token), times.ValidUntil);
         await rows.ReadAsync(token);
         if (rows.GetBoolean(1)) throw new UncountedException(ShortLifeNotices.Standby);
         if (!rows.GetBoolean(2)) throw new UncountedException(ShortLifeNotices.CountersOff);
@@ -264,6 +295,7 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         {
             StartedAt = times.StartedAt,
             ValidUntil = times.ValidUntil,
+            Lag = lag,
         };
     }
 
@@ -280,16 +312,15 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
             {
                 IsPartition = rows.GetBoolean(3),
                 HasTrigger = rows.GetBoolean(4),
-                HasDeferrableTrigger = rows.GetBoolean(5),
+                HasReplicaTrigger = rows.GetBoolean(5),
+                IsSubscribed = rows.GetBoolean(6),
             };
         }
 
         await rows.NextResultAsync(token);
         while (await rows.ReadAsync(token))
         {
-            var column = new CatalogColumn(
-                rows.GetString(1), rows.GetInt32(2), rows.GetBoolean(3), rows.GetBoolean(4), rows.GetBoolean(5));
-            relations.GetValueOrDefault(rows.GetInt64(0))?.Columns.Add(column);
+            relations.GetValueOrDefault(rows.GetInt64(0))?.TagColumns.Add(rows.GetString(1));
         }
 
         await ReadEdgesAsync(relation => relation.Children);
@@ -316,6 +347,7 @@ internal sealed class CounterReader(DatabaseAddress address, string[] memberTabl
         members.ParameterName = "members";
         members.Value = string.Join('\n', memberTables);
         command.Parameters.Add(members);
+        HostList.AddParameter(command, Hosts);
         return command;
     }
 }

@@ -35,6 +35,9 @@ internal sealed class DatabaseLink
 
     public void OnRefusal(DependencyNotice problem) => Become(LinkStatus.Refused, problem);
 
+    /// <summary>Records that a reading has got no answer, but that the application can use another host.</summary>
+    public void OnFailover() => Become(LinkStatus.Refused, problem: null);
+
     /// <summary>Records that a reading has got no answer.</summary>
     public void OnSilence()
     {
@@ -80,7 +83,7 @@ internal enum LinkStatus
     /// <summary>The latest reading has succeeded, or the next one may.</summary>
     Reading,
 
-    /// <summary>The server has answered the latest reading with an error, or cannot account.</summary>
+    /// <summary>The server has answered the latest reading with an error, cannot account, or was replaced.</summary>
     Refused,
 
     /// <summary>The server answers neither readings nor the application, so old entries are still served.</summary>

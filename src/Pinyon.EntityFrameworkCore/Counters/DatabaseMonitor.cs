@@ -1,3 +1,4 @@
+using System.Data;
 using System.Data.Common;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Freshness;
@@ -25,6 +26,12 @@ internal sealed class DatabaseMonitor
     /// <summary>The pause before an unsettled reading is judged again, and the further one before the next.</summary>
     private const long RetryInterval = 100;
 
+    /// <summary>The shortest time between two readings that wait for a busy session to become idle.</summary>
+    private const long LagRetryInterval = 250;
+
+    /// <summary>The number of such readings in a row after which no hit waits for the session any longer.</summary>
+    private const int MaxLagRetries = 4;
+
     /// <summary>The shortest time between two readings that only bring the catalog up to date.</summary>
     private const long RefreshInterval = 10_000;
 
@@ -43,6 +50,12 @@ internal sealed class DatabaseMonitor
     private readonly RangeExchanger _ranges;
     private readonly Deadline _firstReading;
     private FollowedSets _followed = FollowedSets.None;
+
+    /// <summary>The number of the latest readings that have all lost at least half of their lifetime to lag.</summary>
+    private long _laggingReadings;
+
+    /// <summary>The monitor of another host that the application has chosen since this one, or null.</summary>
+    private DatabaseMonitor? _successor;
 
     /// <summary>Creates a monitor, which reads nothing before its first use.</summary>
     /// <param name="address">The database.</param>
@@ -88,13 +101,34 @@ internal sealed class DatabaseMonitor
 
     private long Now => _host.Now;
 
+    private bool IsLagging => _laggingReadings > MaxLagRetries;
+
+    /// <summary>Whether the application has moved on to another primary, while this one may still answer.</summary>
+    private bool IsReplaced => _successor is { } other && other.Link.Problem != ShortLifeNotices.Standby;
+
     /// <summary>Records that the application uses a connection to the database.</summary>
-    public void OnUse(DbConnection connection)
+    /// <param name="connection">The connection.</param>
+    /// <param name="monitors">All monitors of the instance.</param>
+    public void OnUse(DbConnection connection, ReadOnlySpan<DatabaseMonitor> monitors)
     {
+        if ((_reader.Hosts ??= HostList.Find(connection)) is { } hosts)
+        {
+            foreach (DatabaseMonitor each in monitors)
+            {
+                bool isAlternative = each.Address.Name == Address.Name && each._reader.Hosts?.Names == hosts.Names;
+                if (isAlternative) each._successor = each == this ? null : this;
+            }
+        }
+
         if (Positions is not null && Link.Status is LinkStatus.Reading) return;
 
-        // An interceptor may have given the connection a new password.
-        if (Refresh()) _reader.Template = (DbConnection)((ICloneable)connection).Clone();
+        // An interceptor may have given the connection a new password when it was opened.
+        if (connection.State is not ConnectionState.Closed)
+        {
+            _reader.Template = (DbConnection)((ICloneable)connection).Clone();
+        }
+
+        Refresh();
     }
 
     /// <summary>Records that the application is about to write to the database.</summary>
@@ -149,6 +183,7 @@ internal sealed class DatabaseMonitor
         lock (_lock)
         {
             if (_ledger.Find(stamp.Table) is not { } account) return null;
+            if (IsReplaced) return new Verdict(Until: 0, IsPending: false);
 
             account.IsUsed = true;
             Demand();
@@ -205,11 +240,15 @@ internal sealed class DatabaseMonitor
     private bool IsLatestNewerThan(long age) =>
         _ledger.Latest is { } latest && _host.Clock.Now < latest.ValidUntil - ReadingLifetime + age;
 
-    // A caller does not wait for the late reports of a table that other programs keep changing.
-    private bool MayBeConfirmed(TableAccount account) =>
-        account.UnexplainedSince is not { } since
-        || !IsLatestNewerThan(ReadingLifetime)
-        || (Now - since < TableAccount.MaxReportDelay / 2 && !account.History.IsFrequent(Now));
+    // A caller waits neither for a long transaction, nor for the late reports of a table that others keep changing.
+    private bool MayBeConfirmed(TableAccount account)
+    {
+        if (!IsLatestNewerThan(ReadingLifetime)) return true;
+        if (IsLagging) return false;
+
+        return account.UnexplainedSince is not { } since
+            || (Now - since < TableAccount.MaxReportDelay / 2 && !account.History.IsFrequent(Now));
+    }
 
     // Returns the pause before the next reading.
     private async Task<long> PollAsync()
@@ -223,9 +262,16 @@ internal sealed class DatabaseMonitor
         if (IsUnsettled() && !await _schedule.WaitForWakeAsync(RetryInterval)) await SettleAsync();
         if (IsUnsettled()) return RetryInterval;
 
+        return startedAt + GetInterval() - Now;
+    }
+
+    private long GetInterval()
+    {
+        if (Link.Status is not LinkStatus.Reading || IsLagging) return ReadingInterval;
+
         // A reading also renews the listener's confirmation, which can be two seconds old by then.
-        bool canRest = Link.Status is LinkStatus.Reading && _followed.Keys.Count == 0;
-        return startedAt + (canRest ? SettledInterval : ReadingInterval) - Now;
+        long longest = _followed.Keys.Count == 0 ? SettledInterval : ReadingInterval;
+        return Math.Clamp(SettledInterval - (_ledger.Latest?.Lag ?? 0), LagRetryInterval, longest);
     }
 
     private bool IsUnsettled()
@@ -252,11 +298,15 @@ internal sealed class DatabaseMonitor
         CancellationToken stopping = _host.Tasks.Stopping;
         Task<CounterReading> reading = _reader.ReadAsync(() => (Now, _host.Clock.Now + ReadingLifetime), stopping);
 
+        // An application that has only hits would not notice a failover, so a silent server makes this ask all hosts.
+        Task<bool>? anyHost = null;
+
         // Count steps instead of time, so that a pause of this process does not look like an outage.
         var step = TimeSpan.FromMilliseconds(ReadingInterval / 2);
         for (int i = 1; !await reading.CompletesWithinAsync(step, _host.Time, CancellationToken.None); i++)
         {
-            if (i >= PatienceSteps) Link.OnSilence();
+            anyHost ??= IsAnyHostAnsweringAsync();
+            if (i >= PatienceSteps) OnSilence(anyHost.IsCompleted && await anyHost);
             _host.OnProgress();
         }
 
@@ -266,10 +316,19 @@ internal sealed class DatabaseMonitor
         }
         catch (Exception error) when (!stopping.IsCancellationRequested)
         {
-            if (DatabaseLink.IsSilence(error)) Link.OnSilence();
+            if (DatabaseLink.IsSilence(error)) OnSilence(await (anyHost ?? IsAnyHostAnsweringAsync()));
             else Link.OnRefusal((error as UncountedException)?.Notice ?? ShortLifeNotices.Unreadable(error.Message));
             if (error is UncountedException) Positions = null;
         }
+    }
+
+    private Task<bool> IsAnyHostAnsweringAsync() =>
+        _reader.Hosts?.IsAnyAnsweringAsync(_reader.Template, _host.Tasks.Stopping) ?? Task.FromResult(false);
+
+    private void OnSilence(bool isAnyHostAnswering)
+    {
+        if (isAnyHostAnswering) Link.OnFailover();
+        else Link.OnSilence();
     }
 
     private void Add(CounterReading reading)
@@ -277,10 +336,8 @@ internal sealed class DatabaseMonitor
         lock (_lock)
         {
             _ledger.AddReading(reading, Now);
-            Positions = new DatabasePositions(reading.Database, _reader.Identity, reading.Catalog, _ledger.GetStamps())
-            {
-                Counters = reading.Counters,
-            };
+            Positions = new DatabasePositions(reading.Database, _reader.Identity, reading.Catalog, _ledger.GetStamps());
+            _laggingReadings = reading.Lag >= SettledInterval ? _laggingReadings + 1 : 0;
             Link.OnReading();
 
             // This reading has answered the requests that arrived while it ran, unless the clock has jumped meanwhile.
@@ -332,11 +389,14 @@ internal sealed class DatabaseMonitor
         lock (_lock)
         {
             _uncountedTables.RemoveWhere(table => Positions?.FindTable(table) is not null);
+            bool isHeldUp = IsLagging && _ledger.Latest?.Lag >= ReadingLifetime
+                && _ledger.Accounts.Any(each => each.IsUsed && !IsFollowed(each));
             IEnumerable<string> changing = _ledger.Accounts
                 .Where(each => each.IsUsed && each.History.IsFrequent(Now) && !IsFollowed(each))
                 .Select(each => each.Set.Name);
             return
             [
+                .. isHeldUp ? [ShortLifeNotices.LongTransaction] : Array.Empty<DependencyNotice>(),
                 .. changing.Select(table => ShortLifeNotices.ForeignWrites with { Table = table }),
                 .. _uncountedTables.Select(table => ShortLifeNotices.UncountedTable with { Table = table }),
             ];

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.EntityFrameworkCore.Accounting;
+using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Counters;
 
@@ -13,13 +14,16 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 internal sealed record DatabasePositions(
     ulong Database, string Identity, TableCatalog Catalog, Dictionary<string, TableStamp> Stamps)
 {
-    private readonly ConcurrentDictionary<ITable, ProbedTable?> _probed = new(concurrencyLevel: 1, capacity: 7);
+    private readonly ConcurrentDictionary<ITable, bool> _hasNoValues = new(concurrencyLevel: 1, capacity: 7);
 
-    /// <summary>The <see cref="CounterReading.Counters"/>, whose files are as recent as the catalog.</summary>
-    public required IReadOnlyDictionary<uint, TableCounter> Counters { get; init; }
-
-    /// <inheritdoc cref="ProbedTable.TryCreate"/>
-    public ProbedTable? FindProbed(ITable table) => _probed.GetOrAdd(table, ProbedTable.TryCreate, this);
+    /// <summary>Returns whether the catalog shows that a table has no integer or GUID column outside its key.</summary>
+    /// <remarks>The model alone cannot tell, because another model may query by a column that it lacks.</remarks>
+    public bool HasNoValues(ITable table) => _hasNoValues.GetOrAdd(
+        table,
+        static (key, catalog) => catalog.FindTagColumns(key.Name) is { } columns
+            && columns.Concat(key.Columns.Where(TagValue.IsReportedByWriters).Select(column => column.Name))
+                .All(name => RowKey.GetColumns(key).Any(column => column.Name == name)),
+        Catalog);
 
     /// <summary>Returns the stamp for a query that has the tags of a table, or null if there is none.</summary>
     public TableStamp? FindTable(string name) =>

@@ -1,3 +1,5 @@
+using Pinyon.EntityFrameworkCore.Drivers;
+
 namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>
@@ -101,6 +103,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
 
     private async Task RunAsync()
     {
+        BackgroundQueries.Begin();
         try
         {
             do

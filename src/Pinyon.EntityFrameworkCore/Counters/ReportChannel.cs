@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.Diagnostics;
 using Pinyon.EntityFrameworkCore.Accounting;
 using Pinyon.FrontEnds;
 
@@ -104,6 +105,7 @@ internal sealed class ReportChannel
 
     private async Task FlushLaterAsync()
     {
+        UntracedWork.Begin();
         await Task.Delay(Linger, _node.Time, _node.Tasks.Stopping);
         await FlushAsync(_node.Tasks.Stopping);
     }

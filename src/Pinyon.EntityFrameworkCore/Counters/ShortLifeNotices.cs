@@ -9,8 +9,8 @@ internal static class ShortLifeNotices
 
     public static DependencyNotice NoCounters { get; } = Create(
         "no_counters",
-        "Only PostgreSQL 15 or later shows the changes of other programs, and only if no library wraps Npgsql's "
-        + $"connection. {Option}");
+        "Only PostgreSQL itself, in version 15 or later, shows the changes of other programs, and only if no library "
+        + $"wraps Npgsql's connection. {Option}");
 
     public static DependencyNotice Standby { get; } =
         Create("standby", $"A standby does not count the changes that it replays. Query the primary. {Option}");
@@ -18,7 +18,7 @@ internal static class ShortLifeNotices
     public static DependencyNotice CountersOff { get; } = Create(
         "counters_off",
         "The server has track_counts off, distributes its tables, or does not let all roles use its built-in "
-        + $"functions and pg_class. {Option}");
+        + $"functions. {Option}");
 
     public static DependencyNotice ManyDatabases { get; } = Create(
         "many_databases",
@@ -26,8 +26,14 @@ internal static class ShortLifeNotices
 
     public static DependencyNotice UncountedTable { get; } = Create(
         "uncounted_table",
-        "The query can read rows that PostgreSQL does not count: of a foreign, temporary or system table, or through a "
-        + "function in a view or policy.");
+        "The query can read rows that PostgreSQL does not count reliably: of a table that is foreign or temporary, has "
+        + "a subscription or uses inheritance, as a hypertable does, or through a function in a view or policy.");
+
+    public static DependencyNotice LongTransaction { get; } = Create(
+        "long_transaction",
+        "A session has been busy for more than four seconds, and PostgreSQL does not publish the counts of its earlier "
+        + "commits until it is idle. Old entries are hits again afterwards. Find the session in pg_stat_activity. To "
+        + "keep the hits meanwhile, call AddPostgreSqlListener, or run long reports on a standby.");
 
     public static DependencyNotice ForeignWrites { get; } = Create(
         "foreign_writes",

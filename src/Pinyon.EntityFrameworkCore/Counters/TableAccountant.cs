@@ -99,7 +99,7 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
 
             var address = DatabaseAddress.Of(connection);
             DatabaseMonitor? monitor = Find(address) ?? (address.IsDefinite ? TryAdd(address, connection, host) : null);
-            monitor?.OnUse(connection);
+            monitor?.OnUse(connection, _monitors.AsSpan());
             return monitor;
         }
         catch (Exception)

@@ -52,6 +52,8 @@ internal sealed partial class ContextMemberTable(IServiceProvider services, Type
 
     public async Task PrepareAsync(CancellationToken cancellationToken)
     {
+        BackgroundQueries.Begin();
+
         // 1. Never create the database, which connecting to SQLite would do.
         if (!TryCreateContext()) throw new InvalidOperationException($"{contextType.Name} is not relational.");
         var database = _context!.GetService<IRelationalDatabaseCreator>();
@@ -87,6 +89,7 @@ internal sealed partial class ContextMemberTable(IServiceProvider services, Type
 
     public async Task WriteAsync(MemberRow row, CancellationToken cancellationToken)
     {
+        BackgroundQueries.Begin();
         int count = await Rows.Where(each => each.Id == row.Id).ExecuteUpdateAsync(
             update => update
                 .SetProperty(each => each.Version, row.Version)
@@ -99,11 +102,16 @@ internal sealed partial class ContextMemberTable(IServiceProvider services, Type
         await _context.SaveChangesAsync(cancellationToken);
     }
 
-    public Task<MemberRow[]> ReadAsync(string cluster, int limit, CancellationToken cancellationToken) =>
-        Rows.AsNoTracking().OrderBy(row => row.Cluster == cluster ? 0 : 1).Take(limit).ToArrayAsync(cancellationToken);
+    public async Task<MemberRow[]> ReadAsync(string cluster, int limit, CancellationToken cancellationToken)
+    {
+        BackgroundQueries.Begin();
+        return await Rows.AsNoTracking().OrderBy(row => row.Cluster == cluster ? 0 : 1).Take(limit)
+            .ToArrayAsync(cancellationToken);
+    }
 
     public async Task<bool> DeleteAsync(MemberRow row, CancellationToken cancellationToken)
     {
+        BackgroundQueries.Begin();
         try
         {
             return await Rows.Where(each => each.Id == row.Id && each.Version <= row.Version)

@@ -1,3 +1,4 @@
+using System.Data;
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -198,14 +199,15 @@ internal sealed class FactoryRead
         var unproven = Dependency.Unshareable(
             "transaction",
             $"The factory read through a {_context.GetType().Name} in an open transaction, so it may have seen "
-            + "uncommitted or old data. On PostgreSQL, read before the transaction writes, and at READ COMMITTED.");
+            + "uncommitted or old data. Such a read is cached only while PostgreSQL accounts for its tables, and only "
+            + "before the transaction writes, at READ COMMITTED.");
         return unproven with { Tags = tags };
     }
 
     // Returns whether the command has seen only committed data, in a snapshot from after the start of the factory.
     private async Task<bool> IsTransactionCleanAsync(DbConnection connection, bool isAsync)
     {
-        if (!TransactionProof.IsSupported(_context, connection)) return false;
+        if (_reads.Stamps.Length == 0 || connection.State is not ConnectionState.Open) return false;
 
         // A buffered result can outlive its transaction.
         if (_context.Database.CurrentTransaction != _transaction || !OpenTransactions.Contains(_context)) return false;

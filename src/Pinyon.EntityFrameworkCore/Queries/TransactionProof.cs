@@ -1,4 +1,3 @@
-using System.Data;
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Pinyon.AspNetCore.Hybrid.Calls;
@@ -9,7 +8,9 @@ namespace Pinyon.EntityFrameworkCore.Queries;
 /// <summary>Asks PostgreSQL whether an open transaction has seen only committed and recent data.</summary>
 /// <remarks>
 /// Only the database knows whether a function, a trigger or another library has written in the transaction. If the
-/// query fails, the transaction's commit throws, because the application may never see that failure.
+/// query fails, the transaction's commit throws, because the application may never see that failure. Use it only
+/// for tables that are accounted for: a write to a foreign table gives the transaction no ID, and a server that only
+/// imitates PostgreSQL may refuse the query.
 /// </remarks>
 internal static class TransactionProof
 {
@@ -19,17 +20,8 @@ internal static class TransactionProof
         RELEASE SAVEPOINT pinyon_proof
         """;
 
-    /// <summary>The first version of PostgreSQL with that function. A failure would abort the transaction.</summary>
-    private const int MinVersion = 13;
-
     /// <summary>PostgreSQL's error code for a command in an aborted transaction.</summary>
     private const string InFailedTransaction = "25P02";
-
-    public static bool IsSupported(DbContext context, DbConnection connection) =>
-        context.Database.ProviderName is ProviderNames.PostgreSql
-        && connection.State is ConnectionState.Open
-        && int.TryParse([.. connection.ServerVersion.TakeWhile(char.IsAsciiDigit)], provider: null, out int major)
-        && major >= MinVersion;
 
     /// <summary>Returns whether a transaction has not written, and has no snapshot from before a time.</summary>
     /// <param name="context">The context of the transaction.</param>

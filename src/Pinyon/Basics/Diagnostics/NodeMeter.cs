@@ -70,7 +70,7 @@ internal sealed class NodeMeter : IDisposable
     public RequestMeasurement? StartRequest(string operation, string group)
     {
         if (!_requestDuration.Enabled && !Activities.HasListeners()) return null;
-        Activity? activity = Activities.StartActivity($"{operation} {group}");
+        Activity? activity = UntracedWork.IsCurrent ? null : Activities.StartActivity($"{operation} {group}");
         return StartMeasurement(_requestDuration, activity, operation, group);
     }
 
@@ -93,7 +93,8 @@ internal sealed class NodeMeter : IDisposable
     {
         if (!IsMeasuringPeerCalls) return null;
         string name = SnakeCase<T>.Of(operation);
-        Activity? activity = isShared ? null : Activities.StartActivity($"{name} at {member}", ActivityKind.Client);
+        bool isTraced = !isShared && !UntracedWork.IsCurrent;
+        Activity? activity = isTraced ? Activities.StartActivity($"{name} at {member}", ActivityKind.Client) : null;
 
         // Put the member's name only on the activity. Metric listeners keep a time series for each tag value until the
         // process exits, and every new pod has a new name.

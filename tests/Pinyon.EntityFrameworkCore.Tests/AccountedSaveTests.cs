@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Data.Common;
 using System.Diagnostics;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Diagnostics;
@@ -10,8 +9,8 @@ using static Pinyon.EntityFrameworkCore.Tests.AccountedShop;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
-/// <summary>Tests that a write to PostgreSQL returns the new values of its rows in its own command.</summary>
-public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+/// <summary>Tests the new values of a write to PostgreSQL whose command also returns the counters.</summary>
+public sealed class AccountedSaveTests(PostgresServer postgres) : IClassFixture<PostgresServer>
 {
     // Offer 1 is on shelf 2. The trigger moves it to shelf 3.
     private const string Mover = """
@@ -30,26 +29,18 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
     [InlineData("many tables")]
     [InlineData("many batches")]
     [InlineData("ExecuteUpdate")]
-    [InlineData("open connection")]
-    [InlineData("other model")]
     [InlineData("trigger")]
-    [InlineData("unusual columns")]
     [InlineData("several schemas")]
     [InlineData("PostgreSQL 18")]
     [InlineData("prepared")]
     [InlineData("PgBouncer")]
-    public async Task A_save_reaches_exactly_the_lists_of_its_new_values_without_a_further_command(string how)
+    public async Task A_save_reaches_exactly_the_lists_of_its_new_values_with_one_further_command(string how)
     {
         Dictionary<string, string> setups = new()
         {
             ["trigger"] = """
                 CREATE TRIGGER keep BEFORE UPDATE ON "Offers" FOR EACH ROW
                 EXECUTE FUNCTION suppress_redundant_updates_trigger()
-                """,
-            ["unusual columns"] = """
-                CREATE DOMAIN amount AS int; CREATE TYPE mood AS ENUM ('good');
-                ALTER TABLE "Offers" ADD gone int, ADD "it's (a, b)" amount DEFAULT -1, ADD loop bigint, ADD mood mood;
-                ALTER TABLE "Offers" DROP gone
                 """,
             ["several schemas"] =
                 """CREATE SCHEMA tenant; CREATE TABLE tenant."Offers" (LIKE "Offers" INCLUDING ALL)""",
@@ -71,27 +62,12 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
 
             string[] commands = await TraceAsync(() => SaveAsync(shop, how, round));
 
-            commands.ShouldAllBe(sql => sql.StartsWith("UPDATE") || sql.StartsWith("INSERT"));
+            commands.Count(sql => !sql.StartsWith("UPDATE") && !sql.StartsWith("INSERT")).ShouldBe(1);
             (await CountExpensiveAsync(shop, shelf: 2)).ShouldBeGreaterThan(count);
         }
 
         (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("shelf:1")).Found.ShouldBeTrue();
         shop.GetNotices().ShouldBeEmpty();
-    }
-
-    [Theory]
-    [InlineData("""ALTER TABLE "Offers" ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON "Offers" USING ("Shelf" = 2)""")]
-    [InlineData("""ALTER TABLE "Offers" DROP CONSTRAINT "PK_Offers" CASCADE""")]
-    [InlineData("""ALTER TABLE "Offers" ADD "back\slash" int""")]
-    public async Task A_save_does_not_read_its_rows_itself_if_that_could_scan_their_table_or_fail(string setup)
-    {
-        await using Shop shop = await StartAsync($"""ALTER TABLE "Offers" ALTER "Id" RESTART 20; {setup}""");
-        int count = await CountExpensiveAsync(shop, shelf: 2);
-
-        string[] commands = await TraceAsync(() => SaveAsync(shop, "generated keys", round: 1));
-
-        commands.ShouldAllBe(sql => !sql.Contains("query_to_xml"));
-        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBeGreaterThan(count);
     }
 
     [Fact]
@@ -102,7 +78,7 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         string[] first = await TraceAsync(() => SaveAsync(shop, "stub", round: 1));
         string[] second = await TraceAsync(() => SaveAsync(shop, "stub", round: 2));
 
-        second.ShouldHaveSingleItem().ShouldBe(first.Single());
+        second.ShouldBe(first);
     }
 
     [Theory]
@@ -213,7 +189,7 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
             if (isInTransaction) await db.Database.CommitTransactionAsync();
         });
 
-        commands.Where(sql => !sql.Contains("SAVEPOINT")).ShouldHaveSingleItem().ShouldNotContain("query_to_xml");
+        commands.Where(sql => !sql.Contains("SAVEPOINT")).ShouldHaveSingleItem();
         (await CountSalesAsync()).ShouldBe(1);
         shop.GetNotices().ShouldBeEmpty();
 
@@ -236,73 +212,6 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         (await db.Offers.CountAsync(offer => offer.Cents > 900)).ShouldBe(1);
     }
 
-    [Fact]
-    public async Task A_save_returns_its_values_again_after_the_reading_of_a_rewritten_table()
-    {
-        await using Shop shop = await StartAsync();
-        await ExecuteAsync(_connection, """CLUSTER "Offers" USING "PK_Offers" """);
-        await shop.ReadCountersAsync();
-
-        string[] commands = await TraceAsync(() => SaveAsync(shop, "stub", round: 1));
-
-        commands.ShouldHaveSingleItem().ShouldContain("query_to_xml");
-    }
-
-    [Theory]
-    [InlineData("REVOKE ALL ON FUNCTION query_to_xml FROM PUBLIC")]
-    [InlineData("""
-        ALTER FUNCTION query_to_xml RENAME TO hidden;
-        CREATE FUNCTION pg_catalog.query_to_xml(query text, nulls bool, tableforest bool, targetns text)
-        RETURNS xml LANGUAGE plpgsql AS 'BEGIN RAISE feature_not_supported; END'
-        """)]
-    public async Task A_save_reads_its_rows_after_the_commit_if_the_server_lacks_XML_or_forbids_it(string restriction)
-    {
-        _connection = await postgres.NewDatabaseAsync();
-        await using Shop shop = await Shop.StartAsync(_connection, configure: AddClock);
-        await ExecuteAsync(_connection, restriction);
-        await EndSessionsAsync(_connection);
-        await shop.ReadCountersAsync();
-        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(0);
-
-        string[] commands = await TraceAsync(() => SaveAsync(shop, "stub", round: 1));
-
-        commands.ShouldAllBe(sql => !sql.Contains("query_to_xml"));
-        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(1);
-        shop.GetNotices().ShouldBeEmpty();
-    }
-
-    [Theory]
-    [InlineData("")]
-    [InlineData("tenant")]
-    public async Task A_model_with_a_schema_returns_its_values_and_can_be_directed_to_another_schema(string target)
-    {
-        _connection = await postgres.NewDatabaseAsync();
-        string role = $"{new NpgsqlConnectionStringBuilder(_connection).Database}_user";
-        await using Shop shop = await Shop.StartAsync(_connection, configure: pinyon =>
-        {
-            AddClock(pinyon);
-            pinyon.AddEntityFrameworkCore<SchemaContext>();
-            pinyon.Services.AddDbContextFactory<SchemaContext>(options => options
-                .UseNpgsql($"{_connection};Username={role}").AllowManyConfigurations()
-                .AddInterceptors(target is "" ? [] : [new SchemaReplacer(target)]));
-        });
-        await ExecuteAsync(_connection, $"""
-            CREATE SCHEMA "it's"; CREATE TABLE "it's".notes ("Id" int PRIMARY KEY, "Cents" int);
-            CREATE SCHEMA tenant; CREATE TABLE tenant.notes ("Id" int PRIMARY KEY, "Cents" int);
-            CREATE ROLE {role} LOGIN PASSWORD '{TestDatabase.Password}';
-            GRANT ALL ON "it's".notes, tenant.notes TO {role};
-            GRANT USAGE ON SCHEMA "{(target is "" ? "it's" : target)}" TO {role}
-            """);
-        await shop.ReadCountersAsync();
-        await using SchemaContext db = shop.Get<IDbContextFactory<SchemaContext>>().CreateDbContext();
-        db.Add(new PriceRow { Id = 1, Cents = 5 });
-
-        string[] commands = await TraceAsync(() => db.SaveChangesAsync());
-
-        commands.Count(sql => sql.Contains("notes")).ShouldBe(target is "" ? 1 : 2);
-        shop.GetNotices().Contains("unknown_values notes").ShouldBe(target is not "");
-    }
-
     [Theory]
     [InlineData("generated key")]
     [InlineData("synchronous")]
@@ -320,7 +229,7 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         string[] commands = await TraceAsync(
             () => how is "synchronous" ? Task.FromResult(db.SaveChanges()) : db.SaveChangesAsync());
 
-        (offer.Id, commands.Length, warnings.Count).ShouldBe((20, 1, 0));
+        (offer.Id, commands.Length, warnings.Count).ShouldBe((20, 2, 0));
         shop.GetNotices().ShouldBeEmpty();
     }
 
@@ -364,7 +273,6 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
             """);
         await using var db = new ShopContext(shop.Get<DbContextOptions<ShopContext>>());
         db.Database.SetConnectionString($"{_connection};Username={role}");
-        await db.Database.OpenConnectionAsync();
 
         for (int round = 1; round <= 2; round++)
         {
@@ -375,42 +283,6 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         }
 
         shop.GetNotices().ShouldContain("unknown_values Offers");
-    }
-
-    [Fact]
-    public async Task A_row_whose_generated_key_is_not_among_the_highest_is_read_after_the_commit()
-    {
-        await using Shop shop = await StartAsync("""
-            ALTER TABLE "Offers" ALTER "Id" RESTART 20;
-            INSERT INTO "Offers" ("Id", "Cents", "Shelf", "SaleEnds", "BrandId", "LabelId")
-            SELECT n, 0, 1, "SaleEnds", 1, "LabelId" FROM "Offers", generate_series(100, 150) n WHERE "Id" = 1
-            """);
-        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(0);
-
-        await SaveAsync(shop, "generated keys", round: 1);
-
-        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(2);
-        shop.GetNotices().ShouldBeEmpty();
-    }
-
-    [Fact]
-    public async Task A_serializable_save_takes_no_predicate_lock_for_its_new_rows()
-    {
-        await using Shop shop = await StartAsync();
-        string serializable = $"{_connection};Options=-c default_transaction_isolation=serializable";
-        await using var overlapping = new NpgsqlConnection(serializable);
-        await overlapping.OpenAsync();
-        await overlapping.ExecuteAsync("""BEGIN; SELECT count(*) FROM "Coupons" """);
-        await using var db = new ShopContext(shop.Get<DbContextOptions<ShopContext>>());
-        db.Database.SetConnectionString(serializable);
-        await db.Database.OpenConnectionAsync();
-
-        db.Add(new Category { Id = 9 });
-        await db.SaveChangesAsync();
-
-        (await overlapping.ExecuteScalarAsync<int>("""
-            SELECT count(*) FROM pg_locks WHERE mode = 'SIReadLock' AND relation::regclass::text LIKE '%Categories%'
-            """)).ShouldBe(0);
     }
 
     private static Task<int> CountExpensiveAsync(Shop shop, int shelf) => shop.ReadAsync(
@@ -430,7 +302,6 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         int id = (3 * round) - 2;
         await using DbContext db =
             how is "other model" ? shop.Get<IDbContextFactory<PricingContext>>().CreateDbContext() : shop.Open();
-        if (how is "open connection") await db.Database.OpenConnectionAsync();
         switch (how)
         {
             case "insert" or "generated key":
@@ -459,7 +330,6 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         }
 
         _ = how is "synchronous" ? db.SaveChanges() : await db.SaveChangesAsync();
-        if (how is "open connection") await db.Database.CloseConnectionAsync();
     }
 
     private static async Task<string> StartServerAsync(TestDatabase server)
@@ -517,12 +387,6 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         return shop;
     }
 
-    private sealed class SchemaContext(DbContextOptions<SchemaContext> options) : DbContext(options)
-    {
-        protected override void OnModelCreating(ModelBuilder modelBuilder) =>
-            modelBuilder.Entity<PriceRow>().ToTable("notes", "it's");
-    }
-
     private sealed class SaleContext(DbContextOptions<SaleContext> options) : DbContext(options)
     {
         public DbSet<Sale> Offers => Set<Sale>();
@@ -533,18 +397,5 @@ public sealed class NewValueProbeTests(PostgresServer postgres) : IClassFixture<
         public int Id { get; set; }
 
         public DateTime SaleEnds { get; set; }
-    }
-
-    private sealed class SchemaReplacer(string schema) : DbCommandInterceptor
-    {
-        public override ValueTask<InterceptionResult<DbDataReader>> ReaderExecutingAsync(
-            DbCommand command,
-            CommandEventData eventData,
-            InterceptionResult<DbDataReader> result,
-            CancellationToken cancellationToken = default)
-        {
-            command.CommandText = command.CommandText.Replace("it's", schema);
-            return new(result);
-        }
     }
 }
