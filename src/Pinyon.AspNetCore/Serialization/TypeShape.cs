@@ -9,8 +9,9 @@ using System.Text.Json.Serialization.Metadata;
 namespace Pinyon.AspNetCore.Serialization;
 
 /// <summary>
-/// A hash of the members of a cached type, and of all types that they contain. A loaded entry records it, so that a
-/// release whose type has other members loads the value again, instead of reading a missing member as zero.
+/// A hash of the members of a cached type, and of all types that they contain. Loaded entries and all entries of
+/// <c>HybridCache</c> record it, so that a release whose type has other members misses, instead of reading a missing
+/// member as zero.
 /// </summary>
 /// <remarks>
 /// The shape is stored in the entry's content type, which every node keeps and which earlier releases do not read. It

@@ -45,9 +45,8 @@ public sealed partial class TypeShapeTests
         (await added.Get<PinyonHybridCache>().TryGetAsync<Everything>(Key)).Found.ShouldBeTrue();
     });
 
-    /// <summary>Earlier releases ignore the content type, and so read the same entry as from a write.</summary>
     [Fact]
-    public void Only_the_content_type_of_a_loaded_entry_records_the_members() => Trio.Run(async trio =>
+    public void The_content_type_of_a_loaded_or_written_entry_records_the_members() => Trio.Run(async trio =>
     {
         await trio.A.GetOrCreateAsync("loaded", _ => ValueTask.FromResult(new Old.Product(1)));
         await trio.A.SetAsync("written", new Old.Product(1));
@@ -55,7 +54,7 @@ public sealed partial class TypeShapeTests
         CacheEntry loaded = (await trio.Nodes[0].GetGroup("hybrid").GetAsync("loaded"))!.Value;
         CacheEntry written = (await trio.Nodes[0].GetGroup("hybrid").GetAsync("written"))!.Value;
         loaded.Bytes.ToArray().ShouldBe(written.Bytes.ToArray());
-        (loaded.ContentType, written.ContentType).ShouldBe(("shape=08ba1d90", null));
+        (loaded.ContentType, written.ContentType).ShouldBe(("shape=08ba1d90", "shape=08ba1d90"));
         (await trio.B.TryGetAsync<Old.Product>("written")).Value.ShouldBe(new(1));
     });
 

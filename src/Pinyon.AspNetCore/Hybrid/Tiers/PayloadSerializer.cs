@@ -88,7 +88,7 @@ internal sealed class PayloadSerializer(
     /// <param name="value">The value.</param>
     /// <param name="lifetime">The time to live and the tags of the new entry.</param>
     /// <param name="now">The current time, on the clock by which entries expire.</param>
-    /// <param name="isLoaded">Whether a factory can load the value again, for a reader with other members.</param>
+    /// <param name="isLoaded">Whether a factory has returned the value, so each instance can load its own.</param>
     public SerializedValue<T> Serialize<T>(HybridCall call, T value, in EntryLifetime lifetime, long now, bool isLoaded)
     {
         if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, size: 0, lifetime, now);
@@ -136,7 +136,7 @@ internal sealed class PayloadSerializer(
             var item = new CacheValue(bytes: default, entry.Checksum, TimeSpan.FromMilliseconds(lifetime.TimeToLive))
             {
                 Tags = lifetime.Tags,
-                ContentType = isLoaded && value is not null ? codec.Shape.Text : null,
+                ContentType = value is not null ? codec.Shape.Text : null,
             };
             if (!call.WritesCluster) return new(entry, item, value);
 
