@@ -88,21 +88,29 @@ public sealed class MappedMemberTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_ignored_navigation_does_not_prevent_caching_whatever_its_key_is_called()
+    public async Task An_ignored_navigation_that_the_query_includes_reaches_every_caller()
     {
         Insert(new Client { Branch = new() { Code = "north" } });
 
         await ReadAsync();
-        (await ReadAsync()).Office.ShouldBe("north");
+
+        (await ReadAsync()).Branch.ShouldNotBeNull().Code.ShouldBe("north");
+    }
+
+    [Fact]
+    public async Task An_ignored_navigation_that_is_not_loaded_does_not_prevent_caching()
+    {
+        Insert(new Client());
+
+        await ReadAsync();
+        await ReadAsync();
 
         _loads.ShouldBe(1);
     }
 
     [Fact]
-    public async Task An_ignored_object_with_an_id_is_data_unless_a_model_has_it_as_an_entity()
+    public async Task An_ignored_object_with_an_id_is_data_if_no_model_has_it_as_an_entity()
     {
-        await Cache.SetAsync("entity", new Login { Client = new Client() });
-
         var error = await Assert.ThrowsAsync<NotSupportedException>(
             () => Cache.SetAsync("roles", new Login { Roles = [new Role(7)] }).AsTask());
 
@@ -160,9 +168,6 @@ public sealed class MappedMemberTests : IAsyncLifetime
 
     internal sealed class Login
     {
-        [JsonIgnore]
-        public Client? Client { get; set; }
-
         [JsonIgnore]
         public List<Role> Roles { get; set; } = [];
     }

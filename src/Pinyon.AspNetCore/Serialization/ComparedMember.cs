@@ -2,6 +2,7 @@ using System.Collections;
 using System.Collections.Concurrent;
 using System.Reflection;
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Pinyon.AspNetCore.Serialization;
@@ -28,7 +29,9 @@ internal sealed class ComparedMember
         _owner = owner;
         _type = property.PropertyType;
         _method = property.CustomConverter is null ? CopyMethod.JsonContract : CopyMethod.Serializer;
-        Name = $"{owner.Type.Name}.{property.Name}";
+        bool isSet = property is { Set: not null } or { AssociatedParameter: not null }
+            or { ObjectCreationHandling: JsonObjectCreationHandling.Populate };
+        Loss = new LostPart($"{owner.Type.Name}.{property.Name}", isSet ? LossCause.Altered : LossCause.NotSet);
 
         // JSON writes nothing for empty extension data, which therefore becomes null.
         Func<object, object?> get = property.Get!;
@@ -41,14 +44,15 @@ internal sealed class ComparedMember
         MemberInfo stored,
         PropertyInfo? property,
         CopyMethod method,
-        ReferenceClassifier classifier)
+        ReferenceClassifier classifier,
+        LossCause cause)
     {
         _owner = owner;
         _type = stored.GetValueType();
         _method = method;
         _get = stored is FieldInfo field ? field.GetValue : ((PropertyInfo)stored).GetValue;
         _property = property;
-        Name = $"{stored.DeclaringType!.Name}.{(property ?? stored).Name}";
+        Loss = new LostPart($"{stored.DeclaringType!.Name}.{(property ?? stored).Name}", cause);
         IsStored = true;
         IsAlwaysReference = classifier.IsReference(_type);
         IsInternalDetail = stored is FieldInfo { IsPublic: false }
@@ -62,7 +66,10 @@ internal sealed class ComparedMember
     }
 
     /// <summary>The names of the member's owner and of the member, for messages.</summary>
-    public string Name { get; }
+    public string Name => Loss.Name;
+
+    /// <summary>Describes the member for the case that a copy lacks its value.</summary>
+    public LostPart Loss { get; }
 
     /// <summary>Whether reading the member runs no code of the application.</summary>
     public bool IsStored { get; }
@@ -99,6 +106,10 @@ internal sealed class ComparedMember
         _ => IsSingleReference(value),
     };
 
+    /// <summary>Returns the objects with data to which a value of the member refers, without services.</summary>
+    public IEnumerable<object> GetReferencedObjects(object? value) =>
+        ReferenceClassifier.IsService(ReferenceClassifier.GetTarget(_type)) ? [] : Flatten(value);
+
     /// <summary>Calls the code that would fill the field if the field only remembered a result.</summary>
     public void Initialize(object owner)
     {
@@ -113,6 +124,15 @@ internal sealed class ComparedMember
 
     private static object? NullIfEmpty(object? value) =>
         value is IEnumerable items && !items.Cast<object?>().Any() ? null : value;
+
+    // A lazy sequence counts as one object, because enumerating it could load data.
+    private IEnumerable<object> Flatten(object? value) => value switch
+    {
+        null or IQueryable => [],
+        IDictionary entries => entries.Values.Cast<object?>().SelectMany(Flatten),
+        IEnumerable items when Plan.ForTypeOf(value).HasCount => items.Cast<object?>().SelectMany(Flatten),
+        _ => ReferenceClassifier.HoldsData(value.GetType()) ? [value] : [],
+    };
 
     private bool IsSingleReference(object? value) => value is null || _isReferenceByType!.GetOrAdd(
         value.GetType(), static (type, classifier) => classifier.IsReferenceAtRunTime(type), _classifier!);

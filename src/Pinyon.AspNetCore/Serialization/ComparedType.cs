@@ -147,8 +147,9 @@ internal sealed class ComparedType
         foreach (PropertyInfo property in Properties) property.TryRead(copy);
     }
 
-    /// <summary>Returns the text for a lost part that has this declared type.</summary>
-    public string DescribeLoss(string name) => Type == typeof(object) ? $"{name}, whose declared type is object" : name;
+    /// <summary>Returns the loss of a part that has this declared type.</summary>
+    public LostPart DescribeLoss(LostPart part) =>
+        Type == typeof(object) ? part with { Cause = LossCause.DeclaredAsObject } : part;
 
     private static bool IsCount(PropertyInfo property) => property.Name is "Count";
 
@@ -192,7 +193,15 @@ internal sealed class ComparedType
             Type, member, isIgnored || Method is CopyMethod.Omitted, role, Detector.MappedMembers);
         bool isWrittenWhole = Method is CopyMethod.Serializer || Contract is { Kind: JsonTypeInfoKind.Union };
         bool isSerialized = isWrittenWhole && !isIgnored;
-        return new(this, stored, property, isSerialized ? CopyMethod.Serializer : CopyMethod.Omitted, classifier);
+        return isSerialized
+            ? new(this, stored, property, CopyMethod.Serializer, classifier, LossCause.Altered)
+            : new(this, stored, property, CopyMethod.Omitted, classifier, ExplainOmission(isIgnored));
+    }
+
+    private LossCause ExplainOmission(bool isIgnored)
+    {
+        if (isIgnored) return LossCause.Ignored;
+        return IsCollection ? LossCause.InCollection : LossCause.NotWritten;
     }
 
     private static bool IsContractOf(JsonPropertyInfo contract, MemberInfo member) =>

@@ -6,8 +6,9 @@ using System.Reflection;
 namespace Pinyon.AspNetCore.Serialization;
 
 /// <summary>
-/// Decides whether a member that is not serialized refers to an independent object, which a copy may lack, or holds
-/// data of its own object, which a copy must have. In doubt, a member holds data.
+/// Decides whether a member that is not serialized refers to an independent object, or holds data of its own object,
+/// which a copy must have. In doubt, a member holds data. A copy may lack a reference only to a service, or to an
+/// object that is serialized elsewhere in the value.
 /// </summary>
 /// <param name="owner">The type of the objects that have the member.</param>
 /// <param name="member">The property, or else the field.</param>
@@ -66,6 +67,9 @@ internal sealed class ReferenceClassifier(
         || (type.IsAssignableTo(typeof(IDisposable)) && !type.IsAssignableTo(typeof(Stream)))
         || type.IsInNamespace("System.Threading")
         || (type.IsInterface && type.IsInNamespace("Microsoft"));
+
+    /// <summary>Returns true for the runtime type of a referenced object that is no service.</summary>
+    public static bool HoldsData(Type type) => !IsService(type) && ExposesData(type);
 
     private static bool ExposesData(Type type) => type.GetAllFields().Any(field => field.IsPublic)
         || type.GetAllProperties().Any(property => property.GetMethod is { IsPublic: true });

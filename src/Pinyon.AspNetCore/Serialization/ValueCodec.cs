@@ -55,7 +55,7 @@ internal sealed class ValueCodec<T>(
     /// <summary>Decides which members hold data, or is null if the application has no data model.</summary>
     public IDataModel? DataModel { get; init; }
 
-    /// <summary>The serialized members of <typeparamref name="T"/>, which a loaded entry records.</summary>
+    /// <summary>The serialized members of <typeparamref name="T"/>, which an entry can record.</summary>
     public TypeShape Shape => field ??= TypeShape.Of(typeof(T), JsonOptions);
 
     /// <summary>Whether the type is the one in which Blazor's <c>CacheView</c> caches its rendered content.</summary>
@@ -92,14 +92,12 @@ internal sealed class ValueCodec<T>(
                 return new(copy) { IsOriginalConsumed = comparison.HasConsumedSequence };
             }
 
-            return (comparison.ExhaustedSequence ?? LazySequence.FindExhausted(value, copy, plan)) is { } sequence
-                ? Exhausted(sequence)
-                : Lost($"A value of {typeof(T)} would lose data in the cache, because its copy lacks {part}.");
+            string? sequence = comparison.ExhaustedSequence?.Name ?? LazySequence.FindExhausted(value, copy, plan);
+            return sequence is null ? Lost(part) : Exhausted(sequence);
         }
         catch (Exception exception)
         {
-            return FindExhaustion(value)
-                ?? Lost($"The serializer cannot restore a value of {typeof(T)}: {exception.Message}");
+            return FindExhaustion(value) ?? Unreadable(exception);
         }
     }
 
@@ -130,7 +128,7 @@ internal sealed class ValueCodec<T>(
 
     /// <summary>Returns true if a stored value can be read as <typeparamref name="T"/>.</summary>
     /// <param name="typeId">The type ID that was stored with the value.</param>
-    /// <param name="contentType">The content type, which has a <see cref="TypeShape"/> if the value was loaded.</param>
+    /// <param name="contentType">The content type, which may have a <see cref="TypeShape"/>.</param>
     /// <param name="bytes">The serialized value.</param>
     public bool CanRead(uint typeId, string? contentType, ReadOnlyMemory<byte> bytes)
     {
@@ -159,17 +157,24 @@ internal sealed class ValueCodec<T>(
         return _plan = new LossDetector(JsonOptions, members).Describe(typeof(T));
     }
 
-    private CheckedCopy<T> Lost(string cause)
+    private CheckedCopy<T> Lost(LostPart part) => new(default!)
     {
-        const string JsonFix = "Cache a type without that part, register a JsonConverter or another serializer, or "
-            + "keep the data in members of a specific type that JSON writes and sets: public or with [JsonInclude], "
-            + "writable or in a [JsonConstructor], and not in a collection class. A comparer must be set by a "
-            + "collection's constructor. A base class needs [JsonDerivedType] or [JsonPolymorphic], and a union of "
-            + "several objects needs [JsonUnion] with a classifier. [JsonIgnore] can leave out only a reference to a "
-            + "parent or another entity.";
-        const string OtherFix = "Cache a type without that part, or make the serializer write it exactly. An "
-            + "attribute that ignores a member can leave out only a reference to a parent or another entity.";
-        return new(default!) { Loss = $"{cause} {(IsJson ? JsonFix : OtherFix)}" };
+        Loss = $"A value of {typeof(T)} would lose data in the cache, because its copy lacks {part.Name}. "
+            + part.GetRemedy(IsJson),
+    };
+
+    // The exception names the type that cannot be created, but not its kind.
+    private CheckedCopy<T> Unreadable(Exception exception)
+    {
+        string remedy = IsJson
+            ? "JSON needs a constructor that it can call, such as one with [JsonConstructor]. An abstract class needs "
+                + "[JsonDerivedType] or [JsonPolymorphic], and a union of several objects needs [JsonUnion] with a "
+                + "classifier."
+            : "Cache another type, or register a serializer that can read this one.";
+        return new(default!)
+        {
+            Loss = $"The serializer cannot restore a value of {typeof(T)}: {exception.Message} {remedy}",
+        };
     }
 
     // Tells a type that has moved to another namespace from an unrelated type with the same name, for an entry without

@@ -39,6 +39,12 @@ public sealed partial class EqualCopyTests
         ["ignored member with a default"] = Case(new Customer { Home = { Street = "Elm" } }),
         ["ignored member in a lazy sequence"] =
             Case(new[] { Enumerable.Range(1, 2).Select(i => new Ignored<int> { Value = i }) }),
+        ["ignored entity"] = Ignoring(new Product { Id = 1 }),
+        ["ignored entity with a key attribute"] = Ignoring(new Region { Code = "north" }),
+        ["ignored entities"] = Ignoring<ICollection<Product>>([new() { Id = 1 }]),
+        ["ignored entity as an object"] = Ignoring<object>(new Product { Id = 1 }),
+        ["ignored navigation with a foreign key"] = Case(new Customer { CountryCode = "no", Country = new("no") }),
+        ["ignored parent outside the value"] = Case(new Customer { Referrer = new() }),
         ["private number"] = Case(new Private<int>().Set(1)),
         ["private list"] = Case(new Private<List<int>>().Set([1])),
         ["private entities"] = Case(new Private<List<Product>>().Set([new()])),
@@ -56,6 +62,7 @@ public sealed partial class EqualCopyTests
         ["half of a surrogate pair"] = Case(new[] { "\ud800" }),
         ["kind that a converter changes"] = Case(new Stamped(Noon)),
         ["ignored member in a union"] = Case<Choice[]>([new Ignored<int> { Value = 1 }]),
+        ["ignored entity in a union"] = Case<Either<Ignored<Product>>[]>([new Ignored<Product> { Value = new() }]),
         ["read-only entities in a union"] = Case<Either<Basket>[]>([new Basket { Products = { new() { Id = 1 } } }]),
         ["only private state in a union"] = Case<Either<Token>[]>([new Token(1)]),
         ["case of a closed class"] = Case<Payment>(new Card(7)),
@@ -67,12 +74,7 @@ public sealed partial class EqualCopyTests
     {
         ["ignored null"] = Ignoring<string?>(null),
         ["ignored member with its default"] = Case(new Customer()),
-        ["ignored entity"] = Ignoring(new Product { Id = 1 }),
-        ["ignored entity with a key attribute"] = Ignoring(new Region { Code = "north" }),
-        ["ignored entities"] = Ignoring<ICollection<Product>>([new() { Id = 1 }]),
-        ["ignored entity as an object"] = Ignoring<object>(new Product { Id = 1 }),
-        ["ignored navigation with a foreign key"] = Case(new Customer { CountryCode = "no", Country = new("no") }),
-        ["ignored parent"] = Case(new Customer { Referrer = new() { Home = { Street = "Elm" } } }),
+        ["ignored parent"] = Case(Customer.CreateOwnReferrer()),
         ["ignored delegate"] = Ignoring<Action>(() => { }),
         ["private service"] = Case(new Private<ILogger>().Set(NullLogger.Instance)),
         ["private lock"] = Case(new Private<object>().Set(new())),
@@ -93,7 +95,6 @@ public sealed partial class EqualCopyTests
         ["text in a union"] = Case<Choice>("a"),
         ["list in a union"] = Case<Choice>(new List<int> { 1 }),
         ["entities in a union"] = Case<Either<List<Product>>>(new List<Product> { new() { Id = 1 } }),
-        ["ignored entity in a union"] = Case<Either<Ignored<Product>>>(new Ignored<Product> { Value = new() }),
         ["union with a classifier"] = Case<Classified>(new Address("Elm")),
         ["case of a polymorphic closed class"] = Case<Delivery>(new Parcel(7)),
         ["read-only set"] = Case<IReadOnlySet<int>>(new HashSet<int> { 1 }),
@@ -121,7 +122,8 @@ public sealed partial class EqualCopyTests
             async trio =>
             {
                 (await Case(new Customer { Home = { Street = "Elm" } })(trio)).ShouldBeFalse();
-                (await Case(new Customer { CountryCode = "no", Country = new("no") })(trio)).ShouldBeTrue();
+                (await Case(new Customer { CountryCode = "no", Country = new("no") })(trio)).ShouldBeFalse();
+                (await Case(Customer.CreateOwnReferrer())(trio)).ShouldBeTrue();
             },
             more: pinyon => _ = isGenerated
                 ? pinyon.AddJsonContext(CustomerJson.Default)
@@ -130,7 +132,7 @@ public sealed partial class EqualCopyTests
     [Fact]
     public void The_caller_whose_factory_ran_receives_its_object_and_can_change_it() => Trio.Run(async trio =>
     {
-        var loaded = new Customer { CountryCode = "no", Country = new("no") };
+        var loaded = new Customer { CountryCode = "no" };
 
         Customer received = await trio.A.GetOrCreateAsync(Key, _ => ValueTask.FromResult(loaded));
         received.CountryCode = "se";
@@ -281,6 +283,13 @@ public sealed partial class EqualCopyTests
 
         [JsonExtensionData]
         public Dictionary<string, object>? Rest { get; set; }
+
+        public static Customer CreateOwnReferrer()
+        {
+            var customer = new Customer();
+            customer.Referrer = customer;
+            return customer;
+        }
 
         [OnDeserializing]
         private void Initialize(StreamingContext context) => Home = new("");

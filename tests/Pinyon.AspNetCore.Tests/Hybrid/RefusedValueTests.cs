@@ -93,10 +93,10 @@ public sealed class RefusedValueTests
         {
             "in the sequence" => new() { Users = Once(new User { Hash = "secret" }) },
             "before the sequence" => new() { Author = new() { Hash = "secret" }, Numbers = Once(1) },
-            "of a reference" => new() { Numbers = Once(1), Parent = new() },
             _ => new() { Numbers = Once(1) },
         };
         if (loss is "by a cycle") report.Next = report;
+        if (loss is "of a reference") report.Parent = report;
 
         var error = await Assert.ThrowsAsync<NotSupportedException>(() => LoadAsync(trio, report));
 
@@ -121,8 +121,8 @@ public sealed class RefusedValueTests
             {
                 Users = Enumerable.Range(0, 2).Select(_ => new User { Hash = hash }),
                 Numbers = Enumerable.Range(0, 2).Where(number => number < 0),
-                Parent = new(),
             };
+            report.Parent = report;
 
             (await LoadAsync(trio, report)).ShouldBeSameAs(report);
 
