@@ -11,6 +11,8 @@ public sealed class EntityFrameworkCoreCacheOptions
     /// PostgreSQL show that its tables have had no such change. Below 15 seconds, those counters are not used.
     /// </summary>
     /// <remarks>
+    /// The limit also applies to a factory or page that sends neither a query nor an HTTP request, unless its call or
+    /// policy sets an expiration or tags, or ignores dependencies.
     /// <see cref="Timeout.InfiniteTimeSpan"/> turns the limit off, for an application that is its database's only
     /// writer. Entries then keep their expiration, and stay stale until then after a change that Pinyon does not see.
     /// </remarks>

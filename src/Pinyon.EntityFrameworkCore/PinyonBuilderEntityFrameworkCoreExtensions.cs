@@ -72,6 +72,7 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
             ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(ContextInstaller<>)));
         services.Configure<PageTrackingOptions>(static pages => pages.TracksQueries = true);
         ForeignCommandDetector.Start();
+        HttpRequestDetector.Start();
 
         // Apply the default first, so that the application can turn tracking off for one cache.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<PinyonHybridCacheOptions>>(

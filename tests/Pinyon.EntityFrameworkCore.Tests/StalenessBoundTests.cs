@@ -152,7 +152,6 @@ public sealed class StalenessBoundTests(Databases databases) : IClassFixture<Dat
     }
 
     [Theory]
-    [InlineData("no query")]
     [InlineData("own tag")]
     [InlineData("ignored")]
     public async Task An_entry_without_tables_keeps_its_expiration(string kind)

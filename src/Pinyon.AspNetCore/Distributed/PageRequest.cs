@@ -11,7 +11,8 @@ namespace Pinyon.AspNetCore.Distributed;
 /// <summary>The state of one request that passes the output cache middleware.</summary>
 /// <param name="context">The middleware's state of the request.</param>
 /// <param name="l2">The group of the output cache.</param>
-internal sealed class PageRequest(OutputCacheContext context, L2Cache l2)
+/// <param name="notices">Receives the reason for a page's short life.</param>
+internal sealed class PageRequest(OutputCacheContext context, L2Cache l2, DependencyReporter notices)
 {
     /// <summary>A secret, so that no client can make a part of its URL look like a mark.</summary>
     private static readonly string MarkPrefix = Guid.NewGuid().ToString("N").ToUpperInvariant();
@@ -62,6 +63,18 @@ internal sealed class PageRequest(OutputCacheContext context, L2Cache l2)
     public void BeginRendering()
     {
         if (Reads?.Combine() is null or { Tags: [] }) StartVersion = l2.NextVersion();
+    }
+
+    /// <summary>Limits the life of a page whose source is unknown, unless a policy has said how it ends.</summary>
+    /// <remarks>Call this after all policies have run, because they can add tags after the rendering.</remarks>
+    public void LimitUnseenSource()
+    {
+        bool hasOwnLifetime = context.ResponseExpirationTimeSpan is not null || context.Tags.Count > 0;
+        if (hasOwnLifetime || PageTrackingPolicy.OptOut.AppliesTo(context)) return;
+        if (Reads?.FindUnseenSource() is not { } unseen) return;
+
+        Inherited = Inherited.LimitedBy(unseen);
+        notices.Report(context.HttpContext.Request.Path, unseen.Notice!);
     }
 
     /// <summary>Returns whether this node knows of a removal that has overtaken the page.</summary>

@@ -47,7 +47,7 @@ internal sealed class PageTrackingPolicy(L2Cache l2, IServiceProvider services, 
         IFeatureCollection features = context.HttpContext.Features;
         features.Get<PageRequest>()?.Flight?.Dispose();
 
-        var page = new PageRequest(context, l2);
+        var page = new PageRequest(context, l2, _notices);
         features.Set(page);
         Current.Value = page;
         if (Store is PinyonOutputCacheStore store && ReportsItsEnd(context.HttpContext))

@@ -68,6 +68,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
     {
         ArgumentNullException.ThrowIfNull(key);
         PageRequest? request = PageTrackingPolicy.StoringRequest;
+        request?.LimitUnseenSource();
         return request?.TryRemoveMark(ref key) is true && request.Flight is not null
             ? WriteAndShareAsync(key, value, tags, validFor, request, cancellationToken)
             : WriteAsync(key, value, tags, validFor, request, cancellationToken);

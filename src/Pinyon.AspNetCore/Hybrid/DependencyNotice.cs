@@ -28,6 +28,6 @@ internal enum NoticeEffect
     /// <summary>A change has invalidated all results of a database.</summary>
     InvalidatesDatabase,
 
-    /// <summary>The results of a table or database live only briefly, because it is not accounted for.</summary>
+    /// <summary>Results live only briefly, because their source is unknown or not accounted for.</summary>
     ShortLives,
 }

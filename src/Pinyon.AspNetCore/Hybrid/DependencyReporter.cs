@@ -53,6 +53,7 @@ internal sealed class DependencyReporter(IMeterFactory meters, ILoggerFactory lo
 
         key = HybridEventReporter.Sanitize(key);
         if (notice.Effect is NoticeEffect.NotCached) HybridCacheLog.UnshareableValue(_logger, key, notice.Message);
+        else if (notice.Effect is NoticeEffect.ShortLives) HybridCacheLog.ShortLivedValue(_logger, key, notice.Message);
         else HybridCacheLog.ImpreciseValue(_logger, key, notice.Message);
     }
 
@@ -83,5 +84,5 @@ internal sealed class DependencyReporter(IMeterFactory meters, ILoggerFactory lo
                 new("pinyon.cause", series.Key.Cause),
                 new("pinyon.table", series.Key.Table ?? ""))),
         "{notice}",
-        "Results that dependency tracking did not cache, and changes that invalidated a whole table or database.");
+        "Results that dependency tracking cached briefly or not at all, and invalidations of a table or database.");
 }

@@ -16,6 +16,13 @@ namespace Pinyon.AspNetCore.Hybrid;
 /// <param name="freshness">Provides the clock by which entries expire, and the state of the tables.</param>
 internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
 {
+    private static readonly DependencyNotice UnseenSource = new(
+        NoticeEffect.ShortLives,
+        "unseen_source",
+        "Pinyon saw neither a query nor an HTTP request while the value was created, so it may stem from rows whose "
+        + "changes would not invalidate it. Query a registered context inside the factory or page. If the value does "
+        + "not stem from the database, give its call or policy an expiration or tags, or set IgnoreDependencies.");
+
     private readonly Lock _lock = new();
     private readonly SortedSet<string> _tags = new(StringComparer.Ordinal);
     private readonly HashSet<PendingRead> _pendingReads = [];
@@ -24,6 +31,9 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
 
     /// <summary>The combination of all added dependencies, apart from their tags.</summary>
     private Dependency _combined = Dependency.None;
+
+    /// <summary>The value of <see cref="Now"/> when the factory was called, or null before.</summary>
+    private long? _calledAt;
 
     public object? Cache => cache;
 
@@ -36,7 +46,7 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
     public object? TablePositions { get; } = freshness.Positions;
 
     /// <summary>The system time at which the factory was called.</summary>
-    public DateTimeOffset StartedAt { get; set; } = DateTimeOffset.MaxValue;
+    public DateTimeOffset StartedAt { get; private set; } = DateTimeOffset.MaxValue;
 
     public int TagCount
     {
@@ -53,6 +63,13 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
         {
             lock (_lock) return [.. _nestedValues ?? []];
         }
+    }
+
+    /// <summary>Records that the factory, or a nested factory for the same key, is being called.</summary>
+    public void OnCall()
+    {
+        StartedAt = TimeProvider.System.GetUtcNow();
+        _calledAt ??= Now;
     }
 
     /// <summary>Adds a value to <see cref="NestedValues"/>, unless this is a page, and returns it.</summary>
@@ -116,6 +133,19 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
         }
     }
 
+    /// <summary>
+    /// Returns a dependency that stands for a query of unknown tables at the factory's start, if the factory has shown
+    /// no source of its value. Returns null if it has, or if the <see cref="FreshnessRule"/> has no such limit.
+    /// </summary>
+    /// <remarks>
+    /// Such a factory may have awaited a batch loader, used a row that its request has read, or used an untraced
+    /// driver. An entry that it has read counts only with its queries, so that a hit and a miss have the same effect.
+    /// </remarks>
+    public Dependency? FindUnseenSource() =>
+        freshness.LimitsUnseenSources && Combine() is { Reads: null, HasHttpRequest: false }
+            ? Dependency.None with { Reads = new TableReads(_calledAt ?? Now, Stamps: []), Notice = UnseenSource }
+            : null;
+
     /// <summary>A read that <see cref="BeginRead"/> has added.</summary>
     internal sealed class PendingRead(EntryDependencies factory, Dependency worstCase)
     {
@@ -145,6 +175,9 @@ internal readonly record struct Dependency(string[] Tags, long ExpiresAt = long.
     /// <summary>The queries that have read the data, or null if it does not stem from a database.</summary>
     public TableReads? Reads { get; init; }
 
+    /// <summary>Whether the factory has itself sent an HTTP request for the data.</summary>
+    public bool HasHttpRequest { get; init; }
+
     /// <summary>Says why a result of the data is not cached or is invalidated often, or is null.</summary>
     public DependencyNotice? Notice { get; init; }
 
@@ -159,6 +192,7 @@ internal readonly record struct Dependency(string[] Tags, long ExpiresAt = long.
     public Dependency LimitedBy(in Dependency other) => new(Tags, Math.Min(ExpiresAt, other.ExpiresAt))
     {
         Reads = TableReads.Combine(Reads, other.Reads),
+        HasHttpRequest = HasHttpRequest || other.HasHttpRequest,
         Notice = other.IsUnshareable && !IsUnshareable ? other.Notice : Notice ?? other.Notice,
     };
 }

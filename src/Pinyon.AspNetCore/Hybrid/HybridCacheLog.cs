@@ -47,6 +47,11 @@ internal static partial class HybridCacheLog
         + "default, because Pinyon cannot account for all changes. {Reason}")]
     public static partial void ShortLives(ILogger logger, string tables, string database, string reason);
 
+    [LoggerMessage(EventId = Id, Level = LogLevel.Information, Message =
+        "The result for '{Key}' lives for at most MaxStaleness, 15 seconds by default. {Reason} This message appears "
+        + "once.")]
+    public static partial void ShortLivedValue(ILogger logger, string key, string reason);
+
     [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
         "The result for '{Key}' was neither cached nor shared with other callers. {Reason} This message appears once "
         + "for each cause.")]

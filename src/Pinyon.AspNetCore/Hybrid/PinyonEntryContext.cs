@@ -15,6 +15,8 @@ namespace Pinyon;
 public sealed class PinyonEntryContext
 {
     private readonly PinyonEntryOptions _options;
+    private TimeSpan? _expiration;
+    private bool _hasSetExpiration;
 
     /// <summary>Creates a context without a stale value, for example in a test double of the cache.</summary>
     /// <param name="options">The options that the factory can override.</param>
@@ -22,14 +24,22 @@ public sealed class PinyonEntryContext
     {
         ArgumentNullException.ThrowIfNull(options);
         _options = options;
-        Expiration = options.Expiration;
+        _expiration = options.Expiration;
         LocalCacheExpiration = options.LocalCacheExpiration;
         Flags = options.Flags;
         LocalSize = options.LocalSize;
     }
 
     /// <inheritdoc cref="PinyonEntryOptions.Expiration"/>
-    public TimeSpan? Expiration { get; set; }
+    public TimeSpan? Expiration
+    {
+        get => _expiration;
+        set
+        {
+            _expiration = value;
+            _hasSetExpiration = value is not null;
+        }
+    }
 
     /// <inheritdoc cref="PinyonEntryOptions.LocalCacheExpiration"/>
     public TimeSpan? LocalCacheExpiration { get; set; }
@@ -95,6 +105,9 @@ public sealed class PinyonEntryContext
 
     /// <summary>Whether the factory has obtained the previous value from <see cref="NotModified{T}"/>.</summary>
     internal bool UsesStaleValue { get; private set; }
+
+    /// <summary>Whether the factory has said how its entry ends, with an expiration, tags or an opt-out.</summary>
+    internal bool HasOwnLifetime => _hasSetExpiration || Tags.Count > 0 || IgnoreDependencies;
 
     /// <summary>Whether the factory is a batch factory that returned no value for the key.</summary>
     internal bool IsOmitted { get; set; }

@@ -207,7 +207,7 @@ public abstract class PinyonHybridCache : HybridCache
             LocalSize = context.LocalSize,
         });
         T value = await call.Factory(call.State, standard, cancellationToken);
-        context.Expiration = standard.Expiration;
+        if (standard.Expiration != context.Expiration) context.Expiration = standard.Expiration;
         context.LocalCacheExpiration = standard.LocalCacheExpiration;
         context.Flags = standard.Flags;
         context.LocalSize = standard.LocalSize;

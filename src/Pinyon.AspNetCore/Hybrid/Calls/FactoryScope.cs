@@ -71,7 +71,7 @@ internal sealed class FactoryScope(
     {
         if (dependencies is not null)
         {
-            dependencies.StartedAt = TimeProvider.System.GetUtcNow();
+            dependencies.OnCall();
             Interlocked.Increment(ref TrackingCount.Value);
         }
 

@@ -12,7 +12,7 @@ internal sealed class HybridCallFactory
 {
     private const HybridCacheEntryFlags DisableL1Read = HybridCacheEntryFlags.DisableLocalCacheRead;
 
-    private readonly (string Prefix, PinyonEntryOptions Options)[] _prefixes;
+    private readonly Prefix[] _prefixes;
     private readonly PinyonEntryOptions _defaults;
     private readonly HybridEventReporter _events;
     private readonly int _maxKeyLength;
@@ -27,7 +27,7 @@ internal sealed class HybridCallFactory
         _defaults = options.DefaultEntryOptions ?? new PinyonEntryOptions();
         _prefixes = [.. options.EntryOptionsByPrefix
             .OrderByDescending(static pair => pair.Key.Length)
-            .Select(pair => (pair.Key, pair.Value.WithDefaults(_defaults)))];
+            .Select(pair => new Prefix(pair.Key, pair.Value.WithDefaults(_defaults), pair.Value.Expiration))];
         _anyDefaultDisablesL1Read = _defaults.HasFlag(DisableL1Read)
             || Array.Exists(_prefixes, each => each.Options.HasFlag(DisableL1Read));
     }
@@ -56,9 +56,11 @@ internal sealed class HybridCallFactory
         if (key.Length > 0 && key.Length <= _maxKeyLength)
         {
             string[]? validTags = EntryTagValidator.CopyAndValidate(tags);
+            TimeSpan? ownExpiration = callOptions?.Expiration ?? FindPrefix(key)?.OwnExpiration;
             return new HybridCall(key, KeyNormalizer.ToKey(key), ResolveOptions(key, callOptions), validTags)
             {
                 TracksDependencies = _tracksDependencies,
+                HasOwnLifetime = ownExpiration is not null || validTags is [_, ..],
             };
         }
 
@@ -66,13 +68,21 @@ internal sealed class HybridCallFactory
         return null;
     }
 
-    private PinyonEntryOptions GetDefaults(string key)
+    private PinyonEntryOptions GetDefaults(string key) => FindPrefix(key)?.Options ?? _defaults;
+
+    private Prefix? FindPrefix(string key)
     {
-        foreach ((string prefix, PinyonEntryOptions options) in _prefixes)
+        foreach (Prefix prefix in _prefixes)
         {
-            if (key.StartsWith(prefix, StringComparison.Ordinal)) return options;
+            if (key.StartsWith(prefix.Text, StringComparison.Ordinal)) return prefix;
         }
 
-        return _defaults;
+        return null;
     }
+
+    /// <summary>The options for the keys that begin with a text.</summary>
+    /// <param name="Text">The beginning of the keys.</param>
+    /// <param name="Options">The options of the prefix, merged with the cache's defaults.</param>
+    /// <param name="OwnExpiration">The expiration before that merge.</param>
+    private sealed record Prefix(string Text, PinyonEntryOptions Options, TimeSpan? OwnExpiration);
 }

@@ -122,6 +122,8 @@ internal sealed class HybridLoadOperation<T>(
         //    value can run a deferred query, which needs the caller's resources as the factory does.
         using var storing = FactoryScope.Enter(components, [], dependencies: null, flight.Caller);
         if (_call.Batch is null) components.Inspect(value, context, _dependencies);
+        bool hasOwnLifetime = _call.HasOwnLifetime || context.HasOwnLifetime;
+        if (!hasOwnLifetime && _dependencies?.FindUnseenSource() is { } unseen) _dependencies.Add(unseen);
         HybridCall call = _call with
         {
             Options = context.EffectiveOptions,

@@ -20,6 +20,9 @@ internal sealed class FreshnessRule(StalenessBound bound, ITableAccountant? acco
 
     public MonotonicTime Clock => clock;
 
+    /// <summary>Whether the application has a database integration, and has not turned the bound off.</summary>
+    public bool LimitsUnseenSources { get; private init; }
+
     /// <inheritdoc cref="ITableAccountant.Positions"/>
     public object? Positions => accountant?.Positions;
 
@@ -27,8 +30,11 @@ internal sealed class FreshnessRule(StalenessBound bound, ITableAccountant? acco
     public static FreshnessRule Create(IServiceProvider services, MonotonicTime clock)
     {
         ITableAccountant? accountant = services.GetService<ITableAccountant>();
-        StalenessBound bound = services.GetService<StalenessBound>() ?? StalenessBound.Default;
-        return new FreshnessRule(bound, accountant?.Clock == clock ? accountant : null, clock);
+        StalenessBound? bound = services.GetService<StalenessBound>();
+        return new FreshnessRule(bound ?? StalenessBound.Default, accountant?.Clock == clock ? accountant : null, clock)
+        {
+            LimitsUnseenSources = bound is { Milliseconds: not null },
+        };
     }
 
     /// <summary>Returns a time before which calls may begin that receive a value, as far as is known now.</summary>

@@ -19,6 +19,12 @@ internal sealed record HybridCall(string KeyText, CacheKey Key, PinyonEntryOptio
     public bool TracksDependencies { get; init; }
 
     /// <summary>
+    /// Whether the call has tags, or an expiration that stems from its options or its key's prefix, and not from the
+    /// cache's defaults.
+    /// </summary>
+    public bool HasOwnLifetime { get; init; }
+
+    /// <summary>
     /// The time of the call's first lookup, on the clock by which entries expire, or 0 before it. The age of a value
     /// counts at this time, so that even a slow load serves the callers that have waited for it.
     /// </summary>
