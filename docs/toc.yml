@@ -40,6 +40,10 @@
       href: dotnet/hybridcache.md
     - name: EF Core
       href: dotnet/efcore.md
+    - name: EF Core with PostgreSQL
+      href: dotnet/efcore-postgresql.md
+    - name: EF Core's rules and limits
+      href: dotnet/efcore-reference.md
     - name: Cache groups
       href: dotnet/groups.md
     - name: Connect the instances

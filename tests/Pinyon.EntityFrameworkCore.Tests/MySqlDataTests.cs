@@ -5,7 +5,7 @@ using MySql.Data.MySqlClient;
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>
-/// Shows, without Pinyon, a fault of the driver MySql.Data that docs/dotnet/efcore.md warns of, and that
+/// Shows, without Pinyon, a fault of the driver MySql.Data that the manual warns of, and that
 /// <see cref="FreshnessTests"/> avoids. When a new version of the driver fails this test, remove both.
 /// </summary>
 [Collection(typeof(RunsAlone))]
