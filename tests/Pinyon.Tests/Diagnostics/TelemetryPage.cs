@@ -44,7 +44,7 @@ internal static class TelemetryPage
         | `pinyon.hybrid.tag.events` | counter | The same events by `pinyon.tag`, if `ReportTagMetrics` is on. |
         | `pinyon.hybrid.local.entries` | gauge | Objects in the L1 cache. |
         | `pinyon.hybrid.local.usage` | gauge | Estimated memory used by the L1 cache. |
-        | `pinyon.dependency.notices` | counter | Uncached results and broad invalidations, by `pinyon.cause`. |
+        | `pinyon.dependency.notices` | counter | Uncached or short-lived results and broad invalidations, by cause. |
         | `pinyon.dependency.short_lives` | gauge | 1 for each table with short-lived entries, by cause and database. |
         | `pinyon.typed.mismatches` | counter | Reads of a typed group that found a value of another type. |
         | `pinyon.resp.buffers.size` | gauge | Memory for large Redis commands and unsent replies. |
