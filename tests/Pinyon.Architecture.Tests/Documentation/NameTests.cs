@@ -39,7 +39,8 @@ public sealed partial class NameTests
         "IQuerySqlGeneratorFactory", "SetLocking", "PooledDbContextFactory", "FromSql", "GetDbConnection",
         "IRelationalConnectionDiagnosticsLogger", "Npgsql.EntityFrameworkCore.PostgreSQL", "UseNpgsql",
         "FirstOrDefault", "OrderBy", "MySql.EntityFrameworkCore", "UseMySQL", "BeginTransaction", "IsConstrained",
-        "ExcludeForeignKeyFromMigrations",
+        "ExcludeForeignKeyFromMigrations", "Microsoft.EntityFrameworkCore.Sqlite", "pg_locks", "pg_read_all_stats",
+        "Microsoft.EntityFrameworkCore.SqlServer", "UseSqlServer", "Timeout.InfiniteTimeSpan",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
         // The environment's proxy settings
