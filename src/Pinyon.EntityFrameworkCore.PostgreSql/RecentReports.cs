@@ -9,7 +9,7 @@ internal sealed class RecentReports(ulong database)
     /// <summary>The most reports that are kept. A listener that is further behind repeats the older removals.</summary>
     private const int Capacity = 4 * LogFollower.MaxQueuedTransactions;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     // The log has the low 32 bits of each transaction's ID.
     private readonly Dictionary<uint, CommitReport> _reports = [];
@@ -19,7 +19,7 @@ internal sealed class RecentReports(ulong database)
     {
         if (report.Database != database) return;
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             _reports[(uint)report.Transaction] = report;
             _order.Enqueue((uint)report.Transaction);
@@ -30,6 +30,6 @@ internal sealed class RecentReports(ulong database)
     /// <summary>Returns and forgets the report of a transaction, or returns null if it has not arrived.</summary>
     public CommitReport? Take(uint transaction)
     {
-        lock (_lock) return _reports.Remove(transaction, out CommitReport? report) ? report : null;
+        using (_lock.Enter()) return _reports.Remove(transaction, out CommitReport? report) ? report : null;
     }
 }

@@ -23,7 +23,7 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
     /// <summary>The name, which no node can have, that connects all nodes with an empty list.</summary>
     private const string Unnamed = "";
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<string, Member> _registered = new(StringComparer.Ordinal);
     private readonly Dictionary<string, IReadOnlyList<string>> _lists =
         new(StringComparer.Ordinal) { [self] = initialPeers };
@@ -31,13 +31,13 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
     /// <summary>Returns the node that is registered under a name, whichever cluster it belongs to, or null.</summary>
     public Member? Find(string name)
     {
-        lock (_lock) return _registered.GetValueOrDefault(name);
+        using (_lock.Enter()) return _registered.GetValueOrDefault(name);
     }
 
     public void Put(Registration registration)
     {
         string name = registration.Member.Name;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _registered[name] = registration.Member;
             _lists[name] = registration.Peers;
@@ -46,12 +46,12 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
 
     public void Remove(string name)
     {
-        lock (_lock) _registered.Remove(name);
+        using (_lock.Enter()) _registered.Remove(name);
     }
 
     public void Clear()
     {
-        lock (_lock) _registered.Clear();
+        using (_lock.Enter()) _registered.Clear();
     }
 
     /// <summary>Returns the registered nodes, grouped by whether they belong to this node's cluster.</summary>
@@ -62,7 +62,7 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
     public ILookup<bool, Member> GroupByMembership(IEnumerable<Member> current)
     {
         string[] live = [self, .. current.Where(member => member.IsLive).Select(member => member.Name)];
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (string gone in _lists.Keys.Except(_registered.Keys).Except(live).ToList()) _lists.Remove(gone);
             HashSet<string> connected = FindConnectedNames();
@@ -73,7 +73,7 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
     /// <summary>Returns the names of the running nodes that lists connect with this node.</summary>
     public string[] FindListedMembers()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             return [.. FindConnectedNames().Where(name => _registered.GetValueOrDefault(name) is { IsLive: true })];
         }

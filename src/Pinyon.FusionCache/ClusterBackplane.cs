@@ -20,7 +20,7 @@ internal sealed class ClusterBackplane(
     PubSubService channels, string prefix, string clearKey, TimeSpan timeout, TimeProvider time)
     : IFusionCacheBackplane, IDisposable
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private NotificationRetryQueue? _retryQueue;
     private OverflowSender? _overflow;
     private IDisposable? _subscription;
@@ -98,7 +98,7 @@ internal sealed class ClusterBackplane(
     // Returns false for a clear that is older than a received one. FusionCache would let it undo the later clear.
     private bool TryRecordClear(long timestamp)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (timestamp < _latestClear) return false;
             _latestClear = timestamp;

@@ -17,7 +17,7 @@ internal sealed class ClusterLock
 
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly CacheGroup _group;
     private readonly CacheKey _key;
     private readonly ITimer _timer;
@@ -31,7 +31,7 @@ internal sealed class ClusterLock
         _key = key;
         _version = version;
         long acquiredAt = time.GetTimestamp();
-        lock (_lock) _timer = time.CreateTimer(OnTick, state: null, RenewalInterval, RenewalInterval);
+        using (_lock.Enter()) _timer = time.CreateTimer(OnTick, state: null, RenewalInterval, RenewalInterval);
 
         void OnTick(object? state) => OnRenewalTimer(maxLockTime - time.GetElapsedTime(acquiredAt));
     }
@@ -59,7 +59,7 @@ internal sealed class ClusterLock
 
     private void OnRenewalTimer(TimeSpan remaining)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (remaining <= TimeSpan.Zero) StopRenewing();
             if (!_isRenewalStopped && _renewal.IsCompleted) _renewal = RenewAsync(remaining);
@@ -68,6 +68,7 @@ internal sealed class ClusterLock
 
     private async Task RenewAsync(TimeSpan remaining)
     {
+        await IoThread.LeaveAsync(); // Leave the caller's lock.
         try
         {
             SetResult result =
@@ -87,7 +88,7 @@ internal sealed class ClusterLock
 
     private void StopRenewing()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isRenewalStopped = true;
             _timer.Dispose();

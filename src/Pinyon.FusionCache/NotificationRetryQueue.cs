@@ -32,7 +32,7 @@ internal sealed class NotificationRetryQueue : IDisposable
 
     public static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<string, BackplaneMessage> _pending = [];
     private readonly Func<BackplaneMessage, CancellationToken, Task> _send;
     private readonly Func<BackplaneMessage, Task> _sendOverflow;
@@ -61,7 +61,7 @@ internal sealed class NotificationRetryQueue : IDisposable
         // the same key may arrive during the send, and it can cancel the retry only if this notification is already
         // queued.
         bool overflows;
-        lock (_lock)
+        using (_lock.Enter())
         {
             DropOlder(message);
             bool isSet = message.Action is BackplaneMessageAction.EntrySet;
@@ -104,7 +104,7 @@ internal sealed class NotificationRetryQueue : IDisposable
         try
         {
             string[] keys;
-            lock (_lock) keys = [.. _pending.Keys];
+            using (_lock.Enter()) keys = [.. _pending.Keys];
 
             // Retry the pending notifications, continuing from where the previous round stopped. While one member is
             // down, every send counts as failed, although the other members receive it. A round stops after
@@ -128,12 +128,12 @@ internal sealed class NotificationRetryQueue : IDisposable
 
     private BackplaneMessage? Find(string key)
     {
-        lock (_lock) return _pending.GetValueOrDefault(key);
+        using (_lock.Enter()) return _pending.GetValueOrDefault(key);
     }
 
     private void Drop(string key, long upToTimestamp)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Find(key) is not { } pending || pending.Timestamp > upToTimestamp) return;
             _pending.Remove(key);

@@ -13,7 +13,7 @@ namespace Pinyon.FusionCache;
 /// </remarks>
 internal sealed class OverflowSender : IDisposable
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly HashSet<string> _staleMembers = [];
     private readonly PubSubService _channels;
     private readonly CacheKey _channel;
@@ -53,7 +53,7 @@ internal sealed class OverflowSender : IDisposable
         }
         catch (CacheException exception) when (exception.Failure is not CacheFailure.TooLarge)
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 _staleMembers.UnionWith(missedBy);
                 _areAllStale |= missedBy.Count == 0;
@@ -69,7 +69,7 @@ internal sealed class OverflowSender : IDisposable
     {
         string[] members;
         bool areAllStale;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isClearing) return;
             _isClearing = true;
@@ -85,12 +85,12 @@ internal sealed class OverflowSender : IDisposable
 
         // Ignore errors, because a failed send has marked its members for the next round.
         await sends.ConfigureAwait(NotificationRetryQueue.IgnoreErrors);
-        lock (_lock) _isClearing = false;
+        using (_lock.Enter()) _isClearing = false;
     }
 
     private async Task ClearAsync(string member)
     {
         if (await _channels.SendAsync(member, _channel, BackplaneMessage.ToByteArray(_createClear())) is null) return;
-        lock (_lock) _staleMembers.Add(member);
+        using (_lock.Enter()) _staleMembers.Add(member);
     }
 }

@@ -25,7 +25,7 @@ internal sealed class HostResolver(Func<string, Task<IPAddress[]>> lookUp, TimeP
     /// <summary>How long a caller waits for a lookup if there is no previous answer.</summary>
     private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(3);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<string, Lookup> _lookups = [];
 
     /// <summary>Creates a resolver that asks the operating system.</summary>
@@ -68,7 +68,7 @@ internal sealed class HostResolver(Func<string, Task<IPAddress[]>> lookUp, TimeP
 
     private Lookup GetOrStartLookup(string host)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Lookup? latest = _lookups.GetValueOrDefault(host);
             if (latest is { Answer.IsCompleted: false }) return latest;

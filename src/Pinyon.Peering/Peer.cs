@@ -30,7 +30,7 @@ internal sealed class Peer(
     private static readonly TimeSpan MaxClientIdleTime = TimeSpan.FromSeconds(30);
 
     private readonly bool _isClient = observer?.ClientHandler is not null;
-    private readonly Lock _connectLock = new();
+    private readonly OrderedLock _connectLock = new();
     private OutboundConnection? _connection;
     private volatile PeerCredentials? _credentials;
     private long _usedAt;
@@ -79,12 +79,8 @@ internal sealed class Peer(
 
     public void Dispose()
     {
-        lock (_connectLock)
-        {
-            _isDisposed = true;
-            if (_connection is not null) Close(_connection);
-        }
-
+        using (_connectLock.Enter()) _isDisposed = true;
+        if (Volatile.Read(ref _connection) is { } connection) Close(connection);
         onDisposed(this);
     }
 
@@ -102,14 +98,19 @@ internal sealed class Peer(
 
     private OutboundConnection Connect()
     {
-        lock (_connectLock)
+        OutboundConnection connection;
+        bool isDisposed;
+        using (_connectLock.Enter())
         {
             if (UsableConnection is { } open) return open;
-            _connection = new OutboundConnection(member, options, observer) { StartConnection = startConnection };
+            connection = new OutboundConnection(member, options, observer) { StartConnection = startConnection };
+            _connection = connection;
             _credentials = options.Identity?.Credentials;
-            if (_isDisposed) Close(_connection);
-            else startConnection(_connection);
-            return _connection;
+            isDisposed = _isDisposed;
         }
+
+        if (isDisposed) Close(connection);
+        else startConnection(connection);
+        return connection;
     }
 }

@@ -23,4 +23,7 @@ internal static class ExitCodes
 
     /// <summary>The server stopped because its managed heap was full.</summary>
     public const int HeapFull = 3;
+
+    /// <summary>The server stopped because one of its threads made no progress.</summary>
+    public const int Stalled = 4;
 }

@@ -1,3 +1,4 @@
+using Pinyon;
 using Pinyon.Server;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Supervision;
@@ -43,6 +44,7 @@ if (options.Node.MemoryPlan.HasClientTls) NativeAllocator.ReturnLargeBlocks();
 try
 {
     await using WebApplication app = ServerHost.Build(options);
+    StallHandler.Register(app.Services.GetRequiredService<PinyonNode>());
     using var systemd = SystemdNotifier.Start(app);
     NodeProcess.StopWithParent(app.Lifetime);
     return await ServerHost.RunAsync(app);

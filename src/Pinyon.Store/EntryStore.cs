@@ -35,7 +35,7 @@ internal sealed class EntryStore : IDisposable
     // Creates the shards of a store in a shared budget on first use. Null for a store with its own budget.
     private readonly Func<Shard[]>? _createPooledShards;
     private readonly BudgetShare? _share;
-    private readonly Lock _lifetimeLock = new();
+    private readonly OrderedLock _lifetimeLock = new(LockRank.StoreLifetime);
     private volatile bool _isDisposed;
     private long _missesWhileUnused;
     private long _outOfMemoryWrites;
@@ -688,7 +688,7 @@ internal sealed class EntryStore : IDisposable
     public void Dispose()
     {
         Shard[] shards;
-        lock (_lifetimeLock)
+        using (_lifetimeLock.Enter())
         {
             shards = _shards ?? [];
             _isDisposed = true;
@@ -735,7 +735,7 @@ internal sealed class EntryStore : IDisposable
 
     private Shard[] CreateShards()
     {
-        lock (_lifetimeLock)
+        using (_lifetimeLock.Enter())
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             return _shards ?? Publish(_createPooledShards!());

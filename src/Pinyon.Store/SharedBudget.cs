@@ -24,7 +24,7 @@ internal sealed class SharedBudget
     // leaves one page partly empty.
     private const int SmallestSharePages = 128;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.SharedBudget);
     private readonly List<BudgetShare> _shares = [];
     private readonly PagePool[] _pools;
     private readonly double _plannedWeight;
@@ -103,7 +103,7 @@ internal sealed class SharedBudget
     {
         PoolAccount[] accounts = Array.ConvertAll(_pools, pool => new PoolAccount(pool));
         var share = new BudgetShare(this, weight, accounts) { IsActive = isActive };
-        lock (_lock)
+        using (_lock.Enter())
         {
             _shares.Add(share);
             long bytesWhenActive = (long)Math.Round(Bytes * GetFractionsLocked(activated: share)[^1]);
@@ -134,7 +134,7 @@ internal sealed class SharedBudget
 
     internal void RemoveShare(BudgetShare share)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_shares.Remove(share)) UpdateGuaranteesLocked(activated: null);
         }
@@ -142,7 +142,7 @@ internal sealed class SharedBudget
 
     internal void SetActive(BudgetShare share, bool isActive)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             // A writer that sees an active share does not wait for this lock, so the guarantee must come first.
             if (!isActive) share.IsActive = false;

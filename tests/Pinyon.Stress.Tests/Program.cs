@@ -10,6 +10,7 @@ internal static class Program
         [StoreFailureTests.FullHeapCommand] => StoreFailureTests.RunWithFullHeap(),
         [StoreFailureTests.FailedWriteCommand] => StoreFailureTests.RunFailedWrite(),
         [ServerMemoryTests.StayFullCommand] => ServerMemoryTests.RunWithHeapThatStaysFull(),
+        [StallTests.BlockIoThreadCommand] => StallTests.RunWithBlockedIoThreadAsync().GetAwaiter().GetResult(),
         _ => ConsoleRunner.Run(arguments).GetAwaiter().GetResult(),
     };
 

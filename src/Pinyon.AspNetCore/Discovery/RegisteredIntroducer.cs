@@ -20,7 +20,7 @@ internal sealed class RegisteredIntroducer(PeerTransport transport) : IMemberInt
     /// <summary>The most addresses to remember. The one that was read longest ago is forgotten first.</summary>
     private const int MaxAddresses = 10_000;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<HostPort, (MemberRow[] Rows, long Sequence)> _registrations = [];
     private long _sequence;
 
@@ -30,7 +30,7 @@ internal sealed class RegisteredIntroducer(PeerTransport transport) : IMemberInt
     /// <summary>Replaces the rows of the addresses in <paramref name="rows"/>, and keeps all others.</summary>
     public void Register(MemberRow[] rows)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (IGrouping<string, MemberRow> group in rows.GroupBy(row => row.Address, StringComparer.Ordinal))
             {
@@ -54,7 +54,7 @@ internal sealed class RegisteredIntroducer(PeerTransport transport) : IMemberInt
 
     private MemberRow[] FindRows(HostPort address)
     {
-        lock (_lock) return _registrations.GetValueOrDefault(address).Rows ?? [];
+        using (_lock.Enter()) return _registrations.GetValueOrDefault(address).Rows ?? [];
     }
 
     // The certificate is verified before the introduction, which lets the other process count this one as a member.

@@ -24,7 +24,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     /// <summary>The part of the host's shutdown timeout for the migration. The rest is for running requests.</summary>
     private const double MigrationShare = 5.0 / 6;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly CancellationTokenSource _migrationCancellation = new();
 
     /// <summary>Cancelled when the node begins to stop, which ends a start that is still in progress.</summary>
@@ -74,7 +74,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     /// <exception cref="NameConflictException">Another member has the same name.</exception>
     public Task JoinAsync()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PinyonNode));
             if (server is null && Node is null) return Task.CompletedTask;
@@ -111,7 +111,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     public Task LeaveAsync()
     {
         using var scope = CallerContext.Leave();
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_startTask is null) return Task.CompletedTask;
             return _leaveTask ??= LeaveCoreAsync(_startTask);
@@ -130,7 +130,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     public async ValueTask DisposeAsync()
     {
         CallerContext.LeaveInAsyncMethod();
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isDisposed) return;
             _isDisposed = true;
@@ -149,7 +149,8 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
 
     private void OnProcessExit(object? sender, EventArgs arguments)
     {
-        if (!HasHostStarted) Dispose();
+        // A stalled node could never finish its leave.
+        if (!HasHostStarted && Node?.Api.Health.Threads.Watchdog.Problem is null) Dispose();
     }
 
     private async Task JoinCoreAsync(CancellationToken cancellationToken)
@@ -202,6 +203,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
 
     private async Task LeaveCoreAsync(Task start)
     {
+        await IoThread.LeaveAsync(); // Leave the caller's lock.
         await _stopping.CancelAsync();
         await start.ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);

@@ -23,7 +23,7 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
         + "changes would not invalidate it. Query a registered context inside the factory or page. If the value does "
         + "not stem from the database, give its call or policy an expiration or tags, or set IgnoreDependencies.");
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly SortedSet<string> _tags = new(StringComparer.Ordinal);
     private readonly HashSet<PendingRead> _pendingReads = [];
     private ConditionalWeakTable<object, object?>? _usedResources;
@@ -52,7 +52,7 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
     {
         get
         {
-            lock (_lock) return _tags.Count;
+            using (_lock.Enter()) return _tags.Count;
         }
     }
 
@@ -61,7 +61,7 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
     {
         get
         {
-            lock (_lock) return [.. _nestedValues ?? []];
+            using (_lock.Enter()) return [.. _nestedValues ?? []];
         }
     }
 
@@ -77,14 +77,14 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
     {
         if (cache is null) return value;
 
-        lock (_lock) (_nestedValues ??= []).Add(value);
+        using (_lock.Enter()) (_nestedValues ??= []).Add(value);
         return value;
     }
 
     /// <summary>Adds one dependency.</summary>
     public void Add(in Dependency dependency)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_tags.Count <= TagList.MaxCombinedTags) _tags.UnionWith(dependency.Tags);
             else if (dependency.Tags.Length > 0) _tags.Add(TagList.Any);
@@ -94,13 +94,13 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
 
     public bool HasTag(string tag)
     {
-        lock (_lock) return _tags.Contains(tag);
+        using (_lock.Enter()) return _tags.Contains(tag);
     }
 
     /// <summary>Adds a tag, and drops the tags that are never removed without that one.</summary>
     public void ReplaceTags(Predicate<string> isCovered, string tag)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _tags.RemoveWhere(isCovered);
             _tags.Add(tag);
@@ -112,20 +112,20 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
     public PendingRead BeginRead(in Dependency worstCase)
     {
         var read = new PendingRead(this, worstCase);
-        lock (_lock) _pendingReads.Add(read);
+        using (_lock.Enter()) _pendingReads.Add(read);
         return read;
     }
 
     /// <summary>Returns true at the first call for a resource, such as a database connection.</summary>
     public bool IsFirstUse(object resource)
     {
-        lock (_lock) return (_usedResources ??= []).TryAdd(resource, null);
+        using (_lock.Enter()) return (_usedResources ??= []).TryAdd(resource, null);
     }
 
     /// <summary>Returns one dependency that combines all that were added.</summary>
     public Dependency Combine()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (PendingRead read in _pendingReads) Add(read.WorstCase);
             _pendingReads.Clear();
@@ -155,7 +155,7 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
         public void Complete(in Dependency dependency)
         {
             factory.Add(dependency);
-            lock (factory._lock) factory._pendingReads.Remove(this);
+            using (factory._lock.Enter()) factory._pendingReads.Remove(this);
         }
     }
 }

@@ -18,7 +18,7 @@ internal sealed class MetricFamily
     private const int MaxSeries = 2000;
 
     private readonly ConcurrentDictionary<Tag[], MetricSeries> _series = new(new TagsComparer());
-    private readonly Lock _seriesLock = new();
+    private readonly OrderedLock _seriesLock = new();
     private readonly Instrument _instrument;
     private readonly string _type;
     private readonly string _name;
@@ -75,7 +75,7 @@ internal sealed class MetricFamily
 
     private MetricSeries? TryAddSeries(ReadOnlySpan<Tag> tags)
     {
-        lock (_seriesLock)
+        using (_seriesLock.Enter())
         {
             if (_seriesCount >= MaxSeries) return null;
             Tag[] key = [.. tags];
@@ -86,7 +86,7 @@ internal sealed class MetricFamily
 
     private void Remove(Tag[] tags)
     {
-        lock (_seriesLock)
+        using (_seriesLock.Enter())
         {
             if (_series.TryRemove(tags, out _)) _seriesCount--;
         }

@@ -17,10 +17,14 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// </remarks>
 internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime? lifetime) : IHealthCheck
 {
+    /// <summary>The status of a node with a stalled thread. A server exits instead of showing it.</summary>
+    public const string Stalled = "stalled";
+
     public string Status
     {
         get
         {
+            if (Stall is not null) return Stalled;
             bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
             if (node.Api.Health.IsLeaving || isHostStopping) return Draining;
             if (node.Api.Health.IsSeparated) return Separated;
@@ -39,6 +43,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     {
         get
         {
+            if (Stall is { } stall) return stall;
+
             // Mention only the first problem with members, because several can describe the same unreachable member.
             string[] messages = [.. Problems
                 .DistinctBy(problem => IsAboutMembers(problem) ? "" : problem.Message)
@@ -51,11 +57,16 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     public IEnumerable<HealthProblem> Problems =>
         node.Api.Health.FindProblems().OrderByDescending(problem => HealthProblem.GetSeverity(problem.Code));
 
+    // A stalled thread may hold any lock, so nothing else about the node is read while there is one.
+    private string? Stall =>
+        node.Api.Health.Threads.Watchdog.Problem is { } problem ? $"{problem} Restart this process." : null;
+
     private bool IsHostStarting => lifetime is { ApplicationStarted.IsCancellationRequested: false };
 
     /// <summary>Returns why the node has the given <see cref="Status"/>, or null if the status is ready.</summary>
     public string? ExplainStatus(string status)
     {
+        if (status is Stalled) return Stall;
         MigrationStatistics migration = node.Statistics.Migration;
         return status switch
         {
@@ -90,7 +101,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         {
             (Ready, null) => HealthCheckResult.Healthy(),
             (Ready, var problem) => HealthCheckResult.Degraded(problem),
-            (Separated or Waiting or CutOff, var problem) =>
+            (Separated or Waiting or CutOff or Stalled, var problem) =>
                 new HealthCheckResult(context.Registration.FailureStatus, problem),
             (var status, _) => new HealthCheckResult(context.Registration.FailureStatus, $"The node is {status}."),
         });

@@ -18,7 +18,7 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// <param name="stopped">Cancelled when the application has stopped, which disposes the meter listener.</param>
 internal sealed class PrometheusEndpoint(IMeterFactory meters, TimeProvider time, CancellationToken stopped)
 {
-    private readonly Lock _scrapeLock = new();
+    private readonly OrderedLock _scrapeLock = new(LockRank.MetricsScrape);
     private readonly ConcurrentDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);
     private readonly ReportLimiter _limiter = new(time);
     private MeterListener? _listener;
@@ -29,7 +29,7 @@ internal sealed class PrometheusEndpoint(IMeterFactory meters, TimeProvider time
     private string Scrape()
     {
         var text = new StringBuilder();
-        lock (_scrapeLock)
+        using (_scrapeLock.Enter())
         {
             (_listener ??= StartListener()).RecordObservableInstruments();
             foreach (var family in _families.OrderBy(each => each.Key, StringComparer.Ordinal))

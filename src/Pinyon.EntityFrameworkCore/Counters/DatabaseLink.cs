@@ -8,7 +8,7 @@ internal sealed class DatabaseLink
 {
     private static int _outageCount;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     /// <summary>
     /// Whether any database of this process is in an outage, which an answer to any command would end.
@@ -41,7 +41,7 @@ internal sealed class DatabaseLink
     /// <summary>Records that a reading has got no answer.</summary>
     public void OnSilence()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Status is not LinkStatus.OnlyApplication) Become(LinkStatus.Outage, problem: null);
         }
@@ -50,7 +50,7 @@ internal sealed class DatabaseLink
     /// <summary>Records that a command of the application has got an answer.</summary>
     public void OnAnswer()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Status is not LinkStatus.Outage) return;
             Become(LinkStatus.OnlyApplication, ShortLifeNotices.Unreadable("no answer"));
@@ -60,7 +60,7 @@ internal sealed class DatabaseLink
     /// <summary>Records that the readings have paused, so that the end of an outage would go unnoticed.</summary>
     public void OnIdle()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Status is LinkStatus.Outage) Become(LinkStatus.Reading, problem: null);
         }
@@ -68,7 +68,7 @@ internal sealed class DatabaseLink
 
     private void Become(LinkStatus status, DependencyNotice? problem)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (status is LinkStatus.Outage) Interlocked.Increment(ref _outageCount);
             if (Status is LinkStatus.Outage) Interlocked.Decrement(ref _outageCount);

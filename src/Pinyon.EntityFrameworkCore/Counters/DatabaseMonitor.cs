@@ -41,7 +41,7 @@ internal sealed class DatabaseMonitor
     /// <summary>The number of half seconds after which a reading without an answer begins an outage.</summary>
     private const int PatienceSteps = 4;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private readonly ChangeLedger _ledger = new();
     private readonly HashSet<string> _uncountedTables = new(StringComparer.Ordinal);
     private readonly CounterReader _reader;
@@ -91,7 +91,7 @@ internal sealed class DatabaseMonitor
     {
         get
         {
-            lock (_lock) return Link.Status is LinkStatus.Reading && !IsLatestNewerThan(SettledInterval);
+            using (_lock.Enter()) return Link.Status is LinkStatus.Reading && !IsLatestNewerThan(SettledInterval);
         }
     }
 
@@ -134,7 +134,7 @@ internal sealed class DatabaseMonitor
     /// <summary>Records that the application is about to write to the database.</summary>
     public void OnWrite()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Positions is not null && (Functions is null || !IsLatestNewerThan(CatalogLifetime))) Refresh();
         }
@@ -164,14 +164,14 @@ internal sealed class DatabaseMonitor
     /// <summary>Records that a query has read a table without a stamp.</summary>
     public void OnUncounted(string table)
     {
-        lock (_lock) _uncountedTables.Add(table);
+        using (_lock.Enter()) _uncountedTables.Add(table);
         Refresh();
     }
 
     /// <summary>Keeps the readings going, and starts one at once if the latest is older than their interval.</summary>
     public void Demand()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _schedule.Demand(isOverdue: Link.Status is LinkStatus.Reading && !IsLatestNewerThan(ReadingLifetime));
         }
@@ -180,7 +180,7 @@ internal sealed class DatabaseMonitor
     /// <summary>Judges a stamp for a hit, or returns null if the stamp is not one of this database's.</summary>
     public Verdict? Judge(TableStamp stamp)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_ledger.Find(stamp.Table) is not { } account) return null;
             if (IsReplaced) return new Verdict(Until: 0, IsPending: false);
@@ -219,7 +219,7 @@ internal sealed class DatabaseMonitor
     /// <summary>Receives a report of any database, or the request of a joining instance.</summary>
     public void OnReport(CommitReport report)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (report.Tables.Length > 0) _ledger.AddReport(report, Now);
             else if (report.Database == _ledger.Latest?.Database) _schedule.Hurry();
@@ -276,7 +276,7 @@ internal sealed class DatabaseMonitor
 
     private bool IsUnsettled()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Link.Status is not LinkStatus.Reading) return false;
 
@@ -290,7 +290,7 @@ internal sealed class DatabaseMonitor
 
     private bool IsSetFollowed(string key)
     {
-        lock (_lock) return _host.Clock.Now < _followed.Until && _followed.Keys.Contains(key);
+        using (_lock.Enter()) return _host.Clock.Now < _followed.Until && _followed.Keys.Contains(key);
     }
 
     private async Task ReadAsync()
@@ -333,7 +333,7 @@ internal sealed class DatabaseMonitor
 
     private void Add(CounterReading reading)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _ledger.AddReading(reading, Now);
             Positions = new DatabasePositions(reading.Database, _reader.Identity, reading.Catalog, _ledger.GetStamps());
@@ -349,7 +349,7 @@ internal sealed class DatabaseMonitor
     {
         CounterReading? latest = Link.Status is LinkStatus.Reading ? _ledger.Latest : null;
         UnexplainedChange[] changes;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (latest is not null) _followed = FollowedSets.Find(latest.Catalog, _host.FindListened(latest.Database));
             changes = Array.FindAll(_ledger.Judge(Now), NeedsRemoval);
@@ -386,7 +386,7 @@ internal sealed class DatabaseMonitor
     {
         if (Link.Problem is { } problem) return [problem];
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             _uncountedTables.RemoveWhere(table => Positions?.FindTable(table) is not null);
             bool isHeldUp = IsLagging && _ledger.Latest?.Lag >= ReadingLifetime

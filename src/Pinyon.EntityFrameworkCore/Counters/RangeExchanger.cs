@@ -6,7 +6,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 /// <param name="host">Provides the group that stores the ranges, and the channel to the other instances.</param>
 /// <param name="ledger">The ledger.</param>
 /// <param name="ledgerLock">The lock that protects the ledger, and the state of this class.</param>
-internal sealed class RangeExchanger(MonitorHost host, ChangeLedger ledger, Lock ledgerLock)
+internal sealed class RangeExchanger(MonitorHost host, ChangeLedger ledger, OrderedLock ledgerLock)
 {
     private const int MaxAttempts = 3;
 
@@ -32,7 +32,7 @@ internal sealed class RangeExchanger(MonitorHost host, ChangeLedger ledger, Lock
             {
                 await shared.ReadAsync(timeout.Token);
                 Dictionary<ulong, AccountedRange> merged;
-                lock (ledgerLock)
+                using (ledgerLock.Enter())
                 {
                     changes = Array.FindAll(changes, change => !ledger.IsKnown(change, shared.Ranges));
                     merged = ledger.Merge(shared.Ranges);
@@ -45,7 +45,7 @@ internal sealed class RangeExchanger(MonitorHost host, ChangeLedger ledger, Lock
         catch (Exception exception) when (exception is CacheException or OperationCanceledException)
         {
             // The node reports its own failures, and this instance's own ranges suffice for freshness.
-            lock (ledgerLock) _joinsUntil = Math.Min(_joinsUntil, host.Now);
+            using (ledgerLock.Enter()) _joinsUntil = Math.Min(_joinsUntil, host.Now);
         }
 
         return changes;

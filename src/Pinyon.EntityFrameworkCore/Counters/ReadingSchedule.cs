@@ -21,7 +21,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
     /// <summary>The time after the last reading for a hit at which the connection is closed.</summary>
     private const long IdleTimeout = 60_000;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     /// <summary>Ends the pause of the running loop, or is null if no loop runs.</summary>
     private TaskCompletionSource? _wake;
@@ -38,7 +38,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
     /// <summary>Starts a reading now, or after the running one.</summary>
     public void Wake()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_wake is not null)
             {
@@ -54,7 +54,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
     /// <summary>Starts one reading, and returns true, unless this method has done so within an interval.</summary>
     public bool TryRefresh(long interval)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (host.Now - _refreshedAt < interval) return false;
 
@@ -67,7 +67,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
     /// <summary>Keeps the readings going, and starts one at once if they had paused or are overdue.</summary>
     public void Demand(bool isOverdue)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool wasIdle = host.Now >= _demandedUntil;
             _demandedUntil = host.Now + DemandDuration;
@@ -78,7 +78,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
     /// <summary>Makes the schedule <see cref="IsHurried"/> for a moment.</summary>
     public void Hurry()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool wasHurried = IsHurried;
             _hurriesUntil = host.Now + Interval;
@@ -89,7 +89,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
     /// <summary>Drops the requests that arrived during a reading, if another reading follows anyway.</summary>
     public void OnAnswered()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (host.Now < _demandedUntil) ResetWake();
         }
@@ -108,7 +108,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
         {
             do
             {
-                lock (_lock) ResetWake();
+                using (_lock.Enter()) ResetWake();
                 long pause = await read();
                 if (NeedsReadings) await WaitForWakeAsync(pause);
             }
@@ -119,7 +119,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
             // The node is stopping. After any other failure, no reading confirms an entry until the next demand.
             await reader.DisposeAsync();
             link.OnIdle();
-            lock (_lock) _wake = null;
+            using (_lock.Enter()) _wake = null;
             throw;
         }
     }
@@ -131,7 +131,7 @@ internal sealed class ReadingSchedule(MonitorHost host, DatabaseLink link, Count
         if (await WaitForWakeAsync(Volatile.Read(ref _demandedUntil) + IdleTimeout - host.Now)) return true;
 
         await reader.DisposeAsync();
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_wake!.Task.IsCompleted) _wake = null;
             return _wake is not null;

@@ -32,7 +32,7 @@ internal sealed class ReportChannel
 
     private readonly NodeApi _node;
     private readonly Action<CommitReport> _onReport;
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly List<ulong> _pending = [];
 
     public ReportChannel(NodeApi node, Action<CommitReport> onReport)
@@ -73,7 +73,7 @@ internal sealed class ReportChannel
     public void Send(CommitReport report)
     {
         _onReport(report);
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_pending.Count + HeaderNumbers + (TableNumbers * report.Tables.Length) > MaxNumbers) return;
             if (_pending.Count == 0) _node.Tasks.RunWithoutContext(FlushLaterAsync);
@@ -87,7 +87,7 @@ internal sealed class ReportChannel
     public async Task FlushAsync(CancellationToken cancellationToken)
     {
         byte[] message;
-        lock (_lock)
+        using (_lock.Enter())
         {
             message = MemoryMarshal.AsBytes(CollectionsMarshal.AsSpan(_pending)).ToArray();
             _pending.Clear();

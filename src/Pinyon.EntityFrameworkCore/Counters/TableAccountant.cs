@@ -29,7 +29,7 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
     /// <summary>The longest wait of a hit for a reading, and of a stopping instance for its last one.</summary>
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly IServiceProvider _services;
 
     // Resolved on first use, so that a tool that only inspects a database context does not create a node.
@@ -176,7 +176,7 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
 
     private DatabaseMonitor? TryAdd(DatabaseAddress address, DbConnection connection, MonitorHost host)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Find(address) is { } known) return known;
             if (_monitors.Length == MaxDatabases)
@@ -229,7 +229,7 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
 
     private Task SearchContextsAsync()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_search is not null) return _search;
 

@@ -27,7 +27,7 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
 {
     private readonly ConcurrentDictionary<IModel, ImmutableHashSet<string>> _databases = new();
     private readonly HashSet<IModel> _nonRelationalModels = [];
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private volatile Catalog? _catalog;
     private volatile bool _hasExaminedContexts;
 
@@ -36,7 +36,7 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
     {
         if (_databases.TryGetValue(model, out ImmutableHashSet<string>? known) && known.Contains(database)) return;
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_databases.TryGetValue(model, out known)) _catalog = null;
             _databases[model] = (known ?? []).Add(database);
@@ -106,7 +106,7 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
         if (!_hasExaminedContexts) ExamineContexts();
         if (_catalog is { } catalog) return catalog;
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             // An owned type is a part of its owner, and a shared type, such as a dictionary, identifies no entity.
             ILookup<Type, IEntityType> types = _databases.Keys.SelectMany(model => model.GetEntityTypes())
@@ -170,7 +170,7 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
 
     private void AddNonRelationalModel(IModel model)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_nonRelationalModels.Add(model)) _catalog = null;
         }

@@ -13,7 +13,7 @@ internal sealed class ReturnedEntities
 {
     private static readonly ConditionalWeakTable<EntryDependencies, ReturnedEntities> Factories = [];
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly HashSet<string> _tags = new(StringComparer.Ordinal);
     private readonly HashSet<Type> _rootTypes = [];
     private readonly HashSet<string> _commands = new(StringComparer.Ordinal);
@@ -24,32 +24,32 @@ internal sealed class ReturnedEntities
     /// <summary>Adds the rows that the tags of one table's access identify.</summary>
     public void AddRows(string[] tags)
     {
-        lock (_lock) _tags.UnionWith(tags);
+        using (_lock.Enter()) _tags.UnionWith(tags);
     }
 
     /// <summary>Adds all entities of some hierarchies, given as the classes of their roots.</summary>
     public void AddTypes(IEnumerable<Type> rootTypes)
     {
-        lock (_lock) _rootTypes.UnionWith(rootTypes);
+        using (_lock.Enter()) _rootTypes.UnionWith(rootTypes);
     }
 
     /// <summary>Adds a command of which only the text is known.</summary>
     public void AddCommand(string sql)
     {
-        lock (_lock) _commands.Add(sql);
+        using (_lock.Enter()) _commands.Add(sql);
     }
 
     /// <summary>Returns whether <see cref="AddRows"/> has received a tag.</summary>
     public bool HasTag(string tag)
     {
-        lock (_lock) return _tags.Contains(tag);
+        using (_lock.Enter()) return _tags.Contains(tag);
     }
 
     /// <summary>Returns whether a command can have returned any entity of a type.</summary>
     public bool HasAll(IEntityType type)
     {
         IEnumerable<ITableMappingBase> mappings = [.. type.GetTableMappings(), .. type.GetViewMappings()];
-        lock (_lock)
+        using (_lock.Enter())
         {
             return _rootTypes.Contains(type.GetRootType().ClrType) || _commands.Any(sql =>
                 mappings.Any(mapping => SelectText.Returns(sql, mapping.Table.Name, GetKeyColumns(mapping))));

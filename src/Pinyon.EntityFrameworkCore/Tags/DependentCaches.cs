@@ -23,7 +23,7 @@ internal sealed class DependentCaches(IServiceProvider services)
         [.. services.GetServices<InvalidatedCluster>().Distinct().Select(each => services.GetPinyonNode(each.NodeKey))];
 
     private readonly ConditionalWeakTable<CacheGroup, object?> _observed = [];
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     /// <summary>
     /// For the tag of each database whose removals have failed, the groups that were known each time.
@@ -132,7 +132,7 @@ internal sealed class DependentCaches(IServiceProvider services)
 
     private void RecordFailure(string databaseTag, string failedTag, CacheGroup[] known)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _knownAtFailure[databaseTag] = [.. known.Intersect(_knownAtFailure.GetValueOrDefault(databaseTag, known))];
         }
@@ -144,16 +144,17 @@ internal sealed class DependentCaches(IServiceProvider services)
     // Runs while the replayed removal still counts as pending, so a stopping node also waits for the new ones.
     private void OnReplayed(CacheGroup replayed)
     {
-        Dictionary<CacheGroup, DependencyTracking> groups;
-        lock (_lock)
+        KeyValuePair<string, CacheGroup[]>[] failures;
+        using (_lock.Enter())
         {
-            groups = FindGroups();
-            foreach ((string databaseTag, CacheGroup[] known) in _knownAtFailure)
-            {
-                foreach (CacheGroup group in groups.Keys.Except(known)) group.Api.Removals.RemoveTagLater(databaseTag);
-            }
-
+            failures = [.. _knownAtFailure];
             _knownAtFailure.Clear();
+        }
+
+        Dictionary<CacheGroup, DependencyTracking> groups = FindGroups();
+        foreach ((string databaseTag, CacheGroup[] known) in failures)
+        {
+            foreach (CacheGroup group in groups.Keys.Except(known)) group.Api.Removals.RemoveTagLater(databaseTag);
         }
 
         // Until this replay, other instances could render pages from the entries that it concerns.

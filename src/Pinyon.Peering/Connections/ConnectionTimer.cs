@@ -50,7 +50,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
         /// <summary>Limits the ticks of many busy connections, because each tick checks all of them.</summary>
         private const int MaxTicksPerSecond = 100;
 
-        private readonly Lock _lock = new();
+        private readonly OrderedLock _lock = new();
         private readonly TimeProvider _time;
         private readonly ITimer _ticker;
         private readonly Dictionary<ConnectionTimer, long> _dueTimes = [];
@@ -65,7 +65,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
 
         public void Add(ConnectionTimer timer, long dueAt)
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 _dueTimes[timer] = Math.Min(dueAt, _dueTimes.GetValueOrDefault(timer, Never));
                 dueAt = Math.Max(dueAt, _earliestTickAt);
@@ -79,7 +79,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
 
         public void Remove(ConnectionTimer timer)
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 if (!_dueTimes.Remove(timer) || _dueTimes.Count > 0) return;
                 _nextTickAt = Never;
@@ -90,7 +90,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
         private void Tick()
         {
             KeyValuePair<ConnectionTimer, long>[] timers;
-            lock (_lock)
+            using (_lock.Enter())
             {
                 timers = [.. _dueTimes];
                 _dueTimes.Clear();

@@ -48,7 +48,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// </summary>
     private const int MaxCoalescedFrames = 12;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.FrameWriter);
     private readonly SendFlowControl _flow = new();
     private readonly Dictionary<uint, OutgoingTransfer> _transfers = [];
     private bool _isClosed;
@@ -133,7 +133,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         Action<T, IBufferWriter<byte>> encode,
         int maxLength = FrameHeader.MaxMessageLength)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_queued.TryAdd(requestId, type, message, encode, maxLength))
             {
@@ -151,7 +151,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     public void StartTransfer(uint requestId, FrameType type, OutgoingTransfer transfer)
     {
         bool isStarted;
-        lock (_lock)
+        using (_lock.Enter())
         {
             isStarted = !_isClosed && requestId != SendFlowControl.ConnectionId && !_transfers.ContainsKey(requestId);
             if (isStarted)
@@ -173,7 +173,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// <summary>Handles a credit frame from the other side.</summary>
     public void AddCredit(uint id, uint bytes)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _flow.AddCredit(id, bytes);
             if (!_flow.CanSend || !TryBeginSendingLocked(FrameType.Data)) return;
@@ -186,27 +186,27 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     public void EndTransfer(uint requestId)
     {
         OutgoingTransfer? transfer;
-        lock (_lock) transfer = RemoveTransferLocked(requestId);
+        using (_lock.Enter()) transfer = RemoveTransferLocked(requestId);
         transfer?.End();
     }
 
     /// <summary>Returns the large messages that are being sent.</summary>
     public OutgoingTransfer[] GetTransfers()
     {
-        lock (_lock) return [.. _transfers.Values];
+        using (_lock.Enter()) return [.. _transfers.Values];
     }
 
     /// <summary>Returns whether a data frame was sent so recently that it may not have arrived yet.</summary>
     public bool MayHaveDataInFlight()
     {
-        lock (_lock) return _lastDataAt is { } sentAt && time.GetElapsedTime(sentAt) < WriteTimeout;
+        using (_lock.Enter()) return _lastDataAt is { } sentAt && time.GetElapsedTime(sentAt) < WriteTimeout;
     }
 
     /// <summary>Ends all present and later transfers.</summary>
     public void Close()
     {
         uint[] ids;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isClosed = true;
             ids = [.. _transfers.Keys];
@@ -221,7 +221,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// </summary>
     public void Flush()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isSending) return;
             _isSending = true;
@@ -233,7 +233,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// <summary>Sends the requests that have waited for other work items, which might have added more.</summary>
     void IThreadPoolWorkItem.Execute()
     {
-        lock (_lock) _isFlushQueued = false;
+        using (_lock.Enter()) _isFlushQueued = false;
         Flush();
     }
 
@@ -305,7 +305,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     private FrameBuffer? SwapBuffers()
     {
         OutgoingTransfer? ended;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _coalescedFrames = 0;
             _isSending = _queued.Length > 0 || _flow.CanSend;

@@ -26,7 +26,7 @@ internal sealed class IncomingTransfer : ValueStream
 
     private static readonly TimeSpan CreditHorizon = TimeSpan.FromMilliseconds(500);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Connection);
     private readonly Multiplexer _connection;
     private readonly ReceiveFlowControl _flow;
     private readonly ChunkQueue _bytes;
@@ -79,7 +79,7 @@ internal sealed class IncomingTransfer : ValueStream
     {
         get
         {
-            lock (_lock) return _flow.IsComplete;
+            using (_lock.Enter()) return _flow.IsComplete;
         }
     }
 
@@ -123,7 +123,7 @@ internal sealed class IncomingTransfer : ValueStream
     public bool TryAppend(ReadOnlySpan<byte> data)
     {
         Waiter? waiter;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_failure is not null) return true;
             if (!_flow.TryReceive(data.Length)) return false;
@@ -141,7 +141,7 @@ internal sealed class IncomingTransfer : ValueStream
     public void Abort(PeerException failure)
     {
         Waiter? waiter;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_failure is not null) return;
             _failure = failure;
@@ -190,7 +190,7 @@ internal sealed class IncomingTransfer : ValueStream
     {
         BudgetReservation reservation = await ReserveAsync(budget, bytes, timeout);
         int credit;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_failure is not null)
             {
@@ -225,7 +225,7 @@ internal sealed class IncomingTransfer : ValueStream
         await WaitForAsync(Math.Min(destination.Length, MinProgressBytes), cancellationToken);
         int count;
         int credit;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_failure is not null) throw _failure;
             count = (int)Math.Min(destination.Length, _flow.BufferedBytes);
@@ -241,7 +241,7 @@ internal sealed class IncomingTransfer : ValueStream
     {
         cancellationToken.ThrowIfCancellationRequested();
         Waiter waiter;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_failure is not null) throw _failure;
             if (_flow.BufferedBytes >= bytes) return;

@@ -21,7 +21,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
 
     private static readonly TimeSpan DataPongInterval = TimeSpan.FromMilliseconds(250);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<uint, IncomingTransfer> _transfers = [];
     private readonly ReceiveFlowControl _window = new(long.MaxValue, earlyBytes: 0);
     private bool _isWindowOpen;
@@ -106,7 +106,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     {
         var waiter = new TaskCompletionSource();
         bool isFirst;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_closeException is not null) return Task.FromCanceled(new CancellationToken(canceled: true));
             isFirst = _pongWaiters is null;
@@ -121,7 +121,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     public void Close(PeerException reason)
     {
         IncomingTransfer[] transfers;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _closeException = reason;
             transfers = [.. _transfers.Values];
@@ -136,20 +136,20 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     /// <summary>Returns the large message that is being received for a request, or null.</summary>
     public IncomingTransfer? FindTransfer(uint requestId)
     {
-        lock (_lock) return _transfers.GetValueOrDefault(requestId);
+        using (_lock.Enter()) return _transfers.GetValueOrDefault(requestId);
     }
 
     /// <summary>Forgets a transfer that has ended. Data frames that still arrive for it are dropped.</summary>
     public void Remove(IncomingTransfer transfer)
     {
-        lock (_lock) _transfers.Remove(transfer.Id);
+        using (_lock.Enter()) _transfers.Remove(transfer.Id);
     }
 
     /// <summary>Returns bytes to the connection's window, after their transfer has reserved memory or ended.</summary>
     public void ReturnEarlyCredit(int bytes)
     {
         int credit;
-        lock (_lock)
+        using (_lock.Enter())
         {
             // Only the first transfer opens the window, so most connections of a large cluster promise no memory.
             credit = _isWindowOpen ? _window.Consume(bytes) : _window.Open(windowBytes);
@@ -180,7 +180,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
         if (!TransferStart.TryRead(message, out TransferStart start)) return false;
 
         IncomingTransfer transfer;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_closeException is not null) return true;
             if (_transfers.ContainsKey(frame.RequestId) || !_window.TryReceive(start.EarlyBytes)) return false;
@@ -209,7 +209,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
 
     private List<TaskCompletionSource>? TakePongWaiters()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             List<TaskCompletionSource>? waiters = _pongWaiters;
             _pongWaiters = null;

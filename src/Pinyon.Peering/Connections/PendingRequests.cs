@@ -28,7 +28,7 @@ internal sealed class PendingRequests(
     /// </summary>
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(10);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Connection);
     private readonly Dictionary<uint, PendingRequest> _pending = [];
     private ConnectionTimer? _timer;
     private long _sweepAt = long.MaxValue;
@@ -50,7 +50,7 @@ internal sealed class PendingRequests(
     {
         get
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 return _pending.Count == 0;
             }
@@ -63,7 +63,7 @@ internal sealed class PendingRequests(
         PeerRequest request, TimeSpan timeout, [NotNullWhen(true)] out PendingRequest? pending, uint id = 0)
     {
         long now = time.GetTimestamp();
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isClosed || _pending.Count >= MaxCount || _pending.ContainsKey(id))
             {
@@ -90,7 +90,7 @@ internal sealed class PendingRequests(
     /// <summary>Describes the pending request with the given ID, or returns null if it has completed.</summary>
     public (PeerRequest Request, TimeSpan Remaining)? Find(uint id)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_pending.TryGetValue(id, out PendingRequest? pending)) return null;
             TimeSpan remaining = time.GetElapsedTime(time.GetTimestamp(), pending.DueTimestamp);
@@ -104,7 +104,7 @@ internal sealed class PendingRequests(
     /// </summary>
     public PendingRequest? Remove(uint id)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             return _pending.Remove(id, out PendingRequest? pending) ? pending : null;
         }
@@ -117,7 +117,7 @@ internal sealed class PendingRequests(
     public void Close(Exception exception)
     {
         PendingRequest[] remaining;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isClosed = true;
             remaining = [.. _pending.Values];
@@ -147,7 +147,7 @@ internal sealed class PendingRequests(
 
     private bool TryCancelSweep()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_pending.Count > 0) return false;
             _sweepAt = long.MaxValue;
@@ -159,7 +159,7 @@ internal sealed class PendingRequests(
     private void Sweep()
     {
         List<PendingRequest> overdue = [];
-        lock (_lock)
+        using (_lock.Enter())
         {
             long now = time.GetTimestamp();
             long next = long.MaxValue;

@@ -44,7 +44,7 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
     /// </summary>
     private static readonly TimeSpan SendTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<GossipPeer, GossipConnection> _shared = [];
     private int _sends;
 
@@ -114,7 +114,7 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
     // A join takes several messages each way, and a TLS handshake for each of them would starve a small container.
     private GossipConnection? FindSharedConnection(GossipPeer to, CancellationToken stopping)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach ((GossipPeer peer, GossipConnection connection) in _shared)
             {

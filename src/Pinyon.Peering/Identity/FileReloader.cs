@@ -21,7 +21,6 @@ internal sealed class FileReloader<T> : IDisposable
     private readonly Func<byte[][], T> _parse;
     private readonly ILogger _logger;
     private readonly ITimer _timer;
-    private readonly Lock _pollLock = new();
     private volatile T _current;
     private volatile string? _error;
 
@@ -30,6 +29,7 @@ internal sealed class FileReloader<T> : IDisposable
 
     /// <summary>The contents at the previous poll, or null if the files could not be read.</summary>
     private byte[][]? _lastReadContents;
+    private bool _isPolling;
 
     /// <summary>Loads the files and starts polling them.</summary>
     /// <param name="files">The paths of the files, which are parsed together.</param>
@@ -99,7 +99,7 @@ internal sealed class FileReloader<T> : IDisposable
 
     private void Poll()
     {
-        if (!_pollLock.TryEnter()) return; // The previous poll is still running.
+        if (Interlocked.Exchange(ref _isPolling, true)) return; // The previous poll is still running.
         byte[][]? previous = _lastReadContents;
         _lastReadContents = null;
         try
@@ -124,7 +124,7 @@ internal sealed class FileReloader<T> : IDisposable
         finally
         {
             OnPolled?.Invoke(_current);
-            _pollLock.Exit();
+            Volatile.Write(ref _isPolling, false);
         }
     }
 

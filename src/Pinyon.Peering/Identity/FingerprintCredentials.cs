@@ -16,7 +16,7 @@ internal sealed class FingerprintCredentials : PeerCredentials
     /// <summary>The most fingerprints to remember. The one that was confirmed longest ago is forgotten first.</summary>
     public const int MaxFingerprints = 10_000;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<string, (string Name, long Sequence)> _trusted = new(StringComparer.Ordinal);
     private long _sequence;
 
@@ -38,7 +38,7 @@ internal sealed class FingerprintCredentials : PeerCredentials
     /// <summary>Accepts the certificate with a fingerprint as that of the member with a name.</summary>
     public void Trust(string fingerprint, string name)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _trusted[fingerprint] = (name, ++_sequence);
             if (_trusted.Count > MaxFingerprints) _trusted.Remove(_trusted.MinBy(each => each.Value.Sequence).Key);
@@ -48,7 +48,7 @@ internal sealed class FingerprintCredentials : PeerCredentials
     public override IReadOnlyList<string> GetVerifiedNames(X509Certificate2 certificate, X509Chain chain)
     {
         string fingerprint = GetFingerprint(certificate);
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_trusted.TryGetValue(fingerprint, out var member)) return [member.Name];
         }

@@ -27,7 +27,7 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
     public const int UnauthenticatedShareDivisor = 8;
 
     private readonly int _maxUnauthenticated = Math.Max(1, maxConnections / UnauthenticatedShareDivisor);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly List<T> _connections = [];
 
     /// <summary>Admits a new connection, and evicts one if a limit would be exceeded.</summary>
@@ -36,7 +36,7 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
     /// </returns>
     public T? Admit(T connection)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             T? evicted = null;
             if (_connections.Count >= maxConnections || ExceedsUnauthenticatedLimitLocked(connection))
@@ -53,13 +53,13 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
     /// <summary>Removes a closed connection, so that it no longer counts against the connection limit.</summary>
     public void Release(T connection)
     {
-        lock (_lock) _connections.Remove(connection);
+        using (_lock.Enter()) _connections.Remove(connection);
     }
 
     /// <summary>Returns the admitted connections, oldest first.</summary>
     public T[] ToArray()
     {
-        lock (_lock) return [.. _connections];
+        using (_lock.Enter()) return [.. _connections];
     }
 
     private T? FindLeastValuableLocked(bool includesMembers) => _connections

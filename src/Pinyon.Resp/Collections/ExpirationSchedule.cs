@@ -10,7 +10,7 @@ internal sealed class ExpirationSchedule(long maxBytes)
 {
     private const int BytesPerHash = 224;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<(string Group, ulong KeyHash), Entry> _entries = [];
     private readonly SortedSet<Entry> _order =
         new(Comparer<Entry>.Create(static (a, b) => (a.Time, a.Id).CompareTo((b.Time, b.Id))));
@@ -23,7 +23,7 @@ internal sealed class ExpirationSchedule(long maxBytes)
     public void Add(string group, ReadOnlySpan<byte> key, long time)
     {
         (string, ulong) name = (group, new EntryKey(key).Hash);
-        lock (_lock)
+        using (_lock.Enter())
         {
             Entry? known = _entries.GetValueOrDefault(name);
             if (known?.Time <= time) return;
@@ -42,13 +42,13 @@ internal sealed class ExpirationSchedule(long maxBytes)
 
     public bool IsDue(long now)
     {
-        lock (_lock) return _order.Min?.Time <= now;
+        using (_lock.Enter()) return _order.Min?.Time <= now;
     }
 
     /// <summary>Removes hashes that are due, and returns their keys by group.</summary>
     public ILookup<string, CacheKey> TakeDue(long now, int maxCount)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Entry[] due = [.. _order.TakeWhile(entry => entry.Time <= now).Take(maxCount)];
             Array.ForEach(due, RemoveLocked);
@@ -59,7 +59,7 @@ internal sealed class ExpirationSchedule(long maxBytes)
     /// <summary>Returns whether a forgotten hash is due. The caller must then scan.</summary>
     public bool TakeScanRequest(long now)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (now < _earliestForgotten) return false;
             _earliestForgotten = long.MaxValue;

@@ -8,7 +8,7 @@ namespace Pinyon.Resp.Connections;
 /// <remarks>It keeps connections independent of the folders that define that state, which depend on them.</remarks>
 internal sealed class FeatureSet
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private volatile (Type Key, object Feature)[] _features = [];
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -31,14 +31,14 @@ internal sealed class FeatureSet
         where T : class, new()
     {
         if (Get<T>() is { } existing) return existing;
-        lock (_lock) return Get<T>() ?? Set(new T());
+        using (_lock.Enter()) return Get<T>() ?? Set(new T());
     }
 
     /// <summary>Adds a feature. An earlier one that was added as the same type is replaced, but not disposed.</summary>
     public T Set<T>(T feature)
         where T : class
     {
-        lock (_lock) _features = [.. Without(typeof(T)), (typeof(T), feature)];
+        using (_lock.Enter()) _features = [.. Without(typeof(T)), (typeof(T), feature)];
         return feature;
     }
 
@@ -63,7 +63,7 @@ internal sealed class FeatureSet
     private void Remove(Type key)
     {
         object? removed;
-        lock (_lock)
+        using (_lock.Enter())
         {
             removed = Array.Find(_features, each => each.Key == key).Feature;
             _features = Without(key);

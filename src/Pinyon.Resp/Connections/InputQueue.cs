@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Connections;
 /// </summary>
 internal sealed class InputQueue
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly LinkedList<RespConnection> _connections = [];
 
     /// <summary>The number of connections that have left from the front, which shows that the queue moves.</summary>
@@ -15,7 +15,7 @@ internal sealed class InputQueue
     /// <summary>Appends a connection unless it is queued, and returns whether it is the first.</summary>
     public bool Join(LinkedListNode<RespConnection> place)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (place.List is null) _connections.AddLast(place);
             return _connections.First == place;
@@ -25,7 +25,7 @@ internal sealed class InputQueue
     /// <summary>Removes a queued connection. If it was the first, wakes the next one.</summary>
     public void Leave(LinkedListNode<RespConnection> place)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_connections.First == place)
             {

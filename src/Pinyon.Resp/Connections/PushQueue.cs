@@ -10,7 +10,7 @@ namespace Pinyon.Resp.Connections;
 /// <param name="maxBytes">The maximum length of the queue. A single message may be longer.</param>
 internal sealed class PushQueue(MemoryBudget budget, int maxBytes)
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Connection);
     private readonly ByteBuffer _messages = new(budget, RespWriter.MaxOverdraftBytes);
     private volatile int _length;
     private bool _isClosed;
@@ -27,7 +27,7 @@ internal sealed class PushQueue(MemoryBudget budget, int maxBytes)
     /// <param name="wasEmpty">Whether the connection has to be woken.</param>
     public bool TryEnqueue(PushMessage message, out bool wasEmpty)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             wasEmpty = _length == 0;
             if (_isClosed) return false;
@@ -41,7 +41,7 @@ internal sealed class PushQueue(MemoryBudget budget, int maxBytes)
     /// <summary>Moves all messages to the end of a writer. Returns false if they do not fit its budget.</summary>
     public bool TryMoveTo(RespWriter writer)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_length == 0) return true;
             bool isMoved = _messages.TryMoveTo(writer.Buffer);
@@ -53,7 +53,7 @@ internal sealed class PushQueue(MemoryBudget budget, int maxBytes)
     /// <summary>Discards the messages and refuses further ones.</summary>
     public void Close()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isClosed = true;
             _messages.Clear();

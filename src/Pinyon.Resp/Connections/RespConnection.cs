@@ -360,8 +360,15 @@ internal sealed class RespConnection : IDisposable
 
     private void CloseSlowSubscriber()
     {
-        if (IsOpen) _server.OnLimitExceeded(Session, "it read its push messages too slowly");
+        // The publisher may hold locks, under which nothing is logged.
+        if (IsOpen) _ = ReportAsync();
         Close();
+
+        async Task ReportAsync()
+        {
+            await IoThread.LeaveAsync();
+            _server.OnLimitExceeded(Session, "it read its push messages too slowly");
+        }
     }
 
     /// <summary>Dispatches commands until one has to wait, or the turn has done its share of work.</summary>

@@ -37,7 +37,7 @@ internal sealed class RespServer : IAsyncDisposable
     private readonly ConcurrentDictionary<long, RespConnection> _connections = new();
     private readonly Func<RespSession, ICommandExecutor> _createExecutor;
     private readonly TaskCompletionSource _drained = new();
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private readonly InputQueue _mediumInputs = new();
     private readonly InputQueue _largeInputs = new();
     private readonly ITimer _watchdogTimer;
@@ -133,7 +133,7 @@ internal sealed class RespServer : IAsyncDisposable
     {
         get
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 RespConnection[] connections = [.. Connections];
                 return Add(_totals, connections) with
@@ -170,7 +170,7 @@ internal sealed class RespServer : IAsyncDisposable
 
         RespConnection? connection = null;
         IDisposable? permit = null;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (TryAdmit(ref permit))
             {
@@ -240,7 +240,7 @@ internal sealed class RespServer : IAsyncDisposable
     /// <param name="cancellationToken">Ends the wait for the connections, without an exception.</param>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        lock (_lock) _isStopping = true;
+        using (_lock.Enter()) _isStopping = true;
         if (_connections.IsEmpty) return;
         foreach (RespConnection connection in Connections) connection.CloseAfterReply();
         const ConfigureAwaitOptions Quietly =
@@ -310,7 +310,7 @@ internal sealed class RespServer : IAsyncDisposable
         finally
         {
             permit?.Dispose();
-            lock (_lock)
+            using (_lock.Enter())
             {
                 _connections.TryRemove(connection.Session.Id, out _);
                 _totals = Add(_totals, [connection]) with { ConnectedClients = _totals.ConnectedClients - 1 };

@@ -12,7 +12,7 @@ internal sealed class InfoCounters(RespServer server)
     /// <summary>The minimum time over which <see cref="MeasureCommandRate"/> averages.</summary>
     private static readonly TimeSpan MinRatePeriod = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Statistics);
     private volatile Dictionary<string, long> _origins = [];
     private TimeSpan _measuredAt;
     private long _measuredCommands;
@@ -27,7 +27,7 @@ internal sealed class InfoCounters(RespServer server)
     /// <summary>Returns the commands per second since the previous measurement, which needs no timer.</summary>
     public long MeasureCommandRate()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             TimeSpan period = server.Uptime - _measuredAt;
             if (period < MinRatePeriod) return _commandRate;

@@ -20,7 +20,7 @@ internal sealed class SlowLog(TimeProvider time)
     public const int MaxArgumentBytes = 128;
 
     private readonly Queue<SlowLogEntry> _entries = new();
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private long _nextId;
 
     /// <summary>The duration from which a command is logged. A negative value turns the log off.</summary>
@@ -37,7 +37,7 @@ internal sealed class SlowLog(TimeProvider time)
         List<byte[]> retained = Copy(arguments, isSecret: command.Has(CommandFlags.NoAuth));
         long now = time.GetUtcNow().ToUnixTimeSeconds();
         string address = $"{session.RemoteEndPoint}";
-        lock (_lock)
+        using (_lock.Enter())
         {
             _entries.Enqueue(new SlowLogEntry(_nextId++, now, microseconds, retained, address, session.Name ?? ""));
             Trim();
@@ -47,12 +47,12 @@ internal sealed class SlowLog(TimeProvider time)
     /// <summary>Returns the entries, newest first.</summary>
     public SlowLogEntry[] GetEntries()
     {
-        lock (_lock) return [.. _entries.Reverse()];
+        using (_lock.Enter()) return [.. _entries.Reverse()];
     }
 
     public void SetCapacity(int capacity)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Capacity = capacity;
             Trim();
@@ -61,7 +61,7 @@ internal sealed class SlowLog(TimeProvider time)
 
     public void Clear()
     {
-        lock (_lock) _entries.Clear();
+        using (_lock.Enter()) _entries.Clear();
     }
 
     private static List<byte[]> Copy(CommandArguments arguments, bool isSecret)

@@ -28,7 +28,7 @@ internal sealed class ScriptCache(long maxBytes)
     private readonly Dictionary<ulong, PriorityQueue<Script, (bool IsLoaded, long LastUsedAt)>> _scriptsByToken = [];
     private readonly HashSet<(Script Script, ulong TokenId)> _loads = [];
     private readonly MemoryBudget _budget = new(maxBytes);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Scripts);
 
     /// <summary>The logical time, which advances with each added script.</summary>
     private long _now;
@@ -50,7 +50,7 @@ internal sealed class ScriptCache(long maxBytes)
 
     public Script Add(Script script, ulong tokenId, bool isLoaded)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             script = _scripts.GetOrAdd(script.Sha, script);
             _now++;
@@ -72,12 +72,15 @@ internal sealed class ScriptCache(long maxBytes)
     /// <summary>Returns the scripts of each token: the loaded ones first, and each kind by its last use.</summary>
     public (Script Script, ulong TokenId)[] ToArray()
     {
-        lock (_lock) return [.. _loads.OrderBy(static load => (!load.Script.IsLoaded, load.Script.LastUsedAt))];
+        using (_lock.Enter())
+        {
+            return [.. _loads.OrderBy(static load => (!load.Script.IsLoaded, load.Script.LastUsedAt))];
+        }
     }
 
     public void Clear()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach ((_, ulong tokenId) in ToArray()) Evict(tokenId);
         }

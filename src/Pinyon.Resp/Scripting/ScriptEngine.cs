@@ -24,7 +24,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     /// <summary>Replaces the compute permits if there are several tokens, so that one permit is not all.</summary>
     private readonly MemoryBudget _tokenComputePermits = new(2 * Processors, server.Time);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Scripts);
     private readonly ILogger _logger = server.Logger;
     private long? _lastLogAt;
     private bool _isDisposed;
@@ -78,7 +78,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     /// <exception cref="ScriptException">Lua's native library is missing.</exception>
     public LuaState Rent()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_idle.TryPop(out LuaState? state)) return state;
         }
@@ -92,7 +92,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     public void Return(LuaState state)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (state.IsReusable && _idle.Count < MaxIdleStates && !_isDisposed)
             {
@@ -115,7 +115,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     public void Dispose()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isDisposed = true;
             while (_idle.TryPop(out LuaState? state)) state.Dispose();
@@ -128,7 +128,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     // Drops messages that follow each other too closely, so that a loop cannot flood the log.
     private void Log(string message)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_lastLogAt is { } last && server.Time.GetElapsedTime(last) < LogInterval) return;
             _lastLogAt = server.Time.GetTimestamp();

@@ -22,7 +22,7 @@ internal sealed class ClientTracker : IWatchListener
     /// <summary>The memory of a tracked key apart from its bytes: its table entry, its objects and its task.</summary>
     private const int BytesPerKey = 320;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Subscribers);
     private readonly PinyonNode _node;
     private readonly WatchTable<TrackedKey> _keys = new(BytesPerKey);
 
@@ -48,7 +48,7 @@ internal sealed class ClientTracker : IWatchListener
         get => Volatile.Read(ref _maxKeys);
         set
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 _maxKeys = value;
                 EvictExcessLocked();
@@ -60,7 +60,7 @@ internal sealed class ClientTracker : IWatchListener
     {
         get
         {
-            lock (_lock) return new TrackingStatistics(_clients.Count, _keys.Count, _items, _prefixes.Count);
+            using (_lock.Enter()) return new TrackingStatistics(_clients.Count, _keys.Count, _items, _prefixes.Count);
         }
     }
 
@@ -73,7 +73,7 @@ internal sealed class ClientTracker : IWatchListener
     {
         watching = Task.CompletedTask;
         _node.Api.KeyEvents.EnableWatches();
-        lock (_lock)
+        using (_lock.Enter())
         {
             FairShare share = _prefixPermits.GetShare(client.Session.TokenId);
             if (!share.TryReserve(options.Prefixes.Except(_prefixes.Keys).Count())) return false;
@@ -96,7 +96,7 @@ internal sealed class ClientTracker : IWatchListener
     /// <summary>Turns tracking off for a client.</summary>
     public void Remove(TrackingClient client)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_clients.Remove(client.Session.Id)) return;
 
@@ -126,7 +126,7 @@ internal sealed class ClientTracker : IWatchListener
             // Copy one key at a time. Only the table and the queues of watch requests, which are bounded, retain keys.
             var key = new CacheKey(command.GetKey(arguments, i).ToArray());
             Task watch;
-            lock (_lock) watch = TrackLocked(client, group, key);
+            using (_lock.Enter()) watch = TrackLocked(client, group, key);
             if (!watch.IsCompleted) (watches ??= []).Add(watch);
         }
 
@@ -135,7 +135,7 @@ internal sealed class ClientTracker : IWatchListener
 
     public void OnKeysChanged(string group, ReadOnlySpan<CacheKey> keys, ulong origin)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (CacheKey key in keys) InvalidateLocked(group, key, origin);
             if (_prefixes.Count > 0 && IsDatabase(group)) BroadcastLocked(group, keys, origin);
@@ -144,7 +144,7 @@ internal sealed class ClientTracker : IWatchListener
 
     public void OnGroupChanged(string group)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             ForgetLocked(group);
             InvalidateAllLocked(client => client.Options.IsBroadcast
@@ -155,7 +155,7 @@ internal sealed class ClientTracker : IWatchListener
 
     public void OnWatchesLost()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             ForgetLocked(group: null);
             InvalidateAllLocked(static client => client.Options.IsBroadcast || client.CachedGroups.Count > 0);
@@ -164,7 +164,7 @@ internal sealed class ClientTracker : IWatchListener
 
     public void OnPrefixChangesMissed()
     {
-        lock (_lock) InvalidateAllLocked(static client => client.Options.IsBroadcast);
+        using (_lock.Enter()) InvalidateAllLocked(static client => client.Options.IsBroadcast);
     }
 
     private static bool MayRead(TrackingClient client, string group) =>
@@ -200,7 +200,7 @@ internal sealed class ClientTracker : IWatchListener
     private async Task WatchAsync(string group, CacheKey key)
     {
         if (await _node.Api.KeyEvents.Watcher.WatchAsync(group, key)) return;
-        lock (_lock) InvalidateLocked(group, key, origin: 0);
+        using (_lock.Enter()) InvalidateLocked(group, key, origin: 0);
     }
 
     private void EvictExcessLocked()

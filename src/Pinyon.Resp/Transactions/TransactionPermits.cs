@@ -14,7 +14,7 @@ internal sealed class TransactionPermits(TransactionCoordinator coordinator, Tim
 
     private const int IdleTimeGrowth = 4;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private readonly List<FairShare> _granted = [];
     private readonly List<FairShare> _held = [];
     private TimeSpan _maxIdleTime = MaxIdleTime;
@@ -24,7 +24,7 @@ internal sealed class TransactionPermits(TransactionCoordinator coordinator, Tim
 
     public bool Holds(FairShare limiter)
     {
-        lock (_lock) return _held.Contains(limiter);
+        using (_lock.Enter()) return _held.Contains(limiter);
     }
 
     /// <summary>Takes one permit unless the transaction has had it, and never waits while holding locks.</summary>
@@ -40,7 +40,7 @@ internal sealed class TransactionPermits(TransactionCoordinator coordinator, Tim
                 throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
             }
 
-            lock (_lock)
+            using (_lock.Enter())
             {
                 _granted.Add(limiter);
                 _held.Add(limiter);
@@ -52,14 +52,14 @@ internal sealed class TransactionPermits(TransactionCoordinator coordinator, Tim
     /// <summary>Keeps the permits until <see cref="EndUse"/>, because a script runs.</summary>
     public void BeginUse()
     {
-        lock (_lock) _isInUse = true;
+        using (_lock.Enter()) _isInUse = true;
     }
 
     /// <summary>Starts the idle time.</summary>
     /// <param name="onIdle">Called when the idle time ends, and never after the next call of either method.</param>
     public void EndUse(Action? onIdle)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isInUse = false;
             _onIdle = onIdle;
@@ -74,7 +74,7 @@ internal sealed class TransactionPermits(TransactionCoordinator coordinator, Tim
     /// <summary>Releases the permits, which the next attempt must take again.</summary>
     public void Reset()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             ReleaseLocked();
             _granted.Clear();
@@ -89,7 +89,7 @@ internal sealed class TransactionPermits(TransactionCoordinator coordinator, Tim
 
     private void ReleaseIfIdle()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isInUse) return;
             _onIdle?.Invoke();

@@ -16,7 +16,7 @@ internal static class LoadBufferAllocator
     /// <summary>The heap size above which loads wait. The rest of the heap is left to other requests.</summary>
     private static readonly long MaxHeapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 3 * 2;
 
-    private static readonly Lock AllocationLock = new();
+    private static readonly OrderedLock AllocationLock = new();
     private static long _collectedAt;
 
     /// <summary>Returns a buffer of <paramref name="length"/> bytes as soon as the heap has space for it.</summary>
@@ -53,12 +53,12 @@ internal static class LoadBufferAllocator
     private static byte[]? TryAllocate(int length)
     {
         if (length <= MaxSmallBytes) return new byte[length];
-        lock (AllocationLock) return TryMakeSpaceFor(length) ? ByteArrays.Allocate(length) : null;
+        using (AllocationLock.Enter()) return TryMakeSpaceFor(length) ? ByteArrays.Allocate(length) : null;
     }
 
     private static bool TryMakeSpaceFor(int length)
     {
-        lock (AllocationLock)
+        using (AllocationLock.Enter())
         {
             if (HasSpaceFor(length)) return true;
             if (TimeProvider.System.GetElapsedTime(_collectedAt) < RetryDelay) return false;

@@ -50,7 +50,7 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
     /// <summary>Applies the rate limit to the warnings and errors of one log category.</summary>
     private sealed class RateLimitedLogger(ILogger inner, TimeProvider time) : ILogger, IDisposable
     {
-        private readonly Lock _lock = new();
+        private readonly OrderedLock _lock = new();
         private readonly Dictionary<EventId, EventState> _events = [];
 
         public IDisposable? BeginScope<TState>(TState state)
@@ -74,7 +74,7 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
         public void Dispose()
         {
             EventId[] ids;
-            lock (_lock) ids = [.. _events.Keys];
+            using (_lock.Enter()) ids = [.. _events.Keys];
             foreach (EventId id in ids)
             {
                 FlushInterval(id);
@@ -86,7 +86,7 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
 
         private bool ShouldLog(LogLevel level, EventId id, string text)
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 if (_events.TryGetValue(id, out EventState? eventState))
                 {
@@ -105,7 +105,7 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
         {
             EventState? eventState;
             long count;
-            lock (_lock)
+            using (_lock.Enter())
             {
                 if (!_events.TryGetValue(id, out eventState)) return;
                 count = eventState.SuppressedCount;

@@ -34,7 +34,6 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
     private readonly ILogger _logger;
     private readonly MutableMembership _membership;
     private readonly ITimer _timer;
-    private readonly Lock _pollLock = new();
     private Parsed<byte[]>? _lastContent;
     private long _unchangedSince;
 
@@ -42,6 +41,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
     private TimeSpan _ageAtStart;
     private volatile string _lastErrors = "";
     private volatile bool _hasSettled;
+    private bool _isPolling;
 
     /// <summary>Creates the provider and starts polling the file.</summary>
     /// <param name="path">The path of the member file.</param>
@@ -88,7 +88,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
 
     private void Poll()
     {
-        if (!_pollLock.TryEnter()) return; // The previous poll is still running.
+        if (Interlocked.Exchange(ref _isPolling, true)) return; // The previous poll is still running.
         try
         {
             Parsed<byte[]> content = SmallFile.Read(_path);
@@ -105,7 +105,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
         }
         finally
         {
-            _pollLock.Exit();
+            Volatile.Write(ref _isPolling, false);
         }
     }
 

@@ -39,7 +39,7 @@ internal sealed class PagePool
     // With fewer pages for entries and the index, a shard refuses even small values.
     private const int FewestEntryPages = 4;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.PagePool);
     private readonly List<PoolMember> _members = [];
     private readonly List<PoolMember> _leavingMembers = [];
     private readonly HashSet<short> _ownerIds = [];
@@ -65,7 +65,7 @@ internal sealed class PagePool
     /// <param name="fractions">Each account's fraction of the pool.</param>
     public void SetAccounts(PoolAccount[] accounts, double[] fractions)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _accounts = accounts;
             for (int i = 0; i < accounts.Length; i++)
@@ -80,7 +80,7 @@ internal sealed class PagePool
     /// <summary>Returns an unused ID, above 0, with which a new shard marks its pages in the region.</summary>
     public short AcquireOwnerId()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             short id = 1;
             while (!_ownerIds.Add(id)) id++;
@@ -91,7 +91,7 @@ internal sealed class PagePool
     /// <summary>Adds a shard that already uses <paramref name="pages"/> pages, and frees as many elsewhere.</summary>
     public void Join(PoolMember member, int pages)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _members.Add(member);
             member.Account.Members.Add(member);
@@ -106,7 +106,7 @@ internal sealed class PagePool
     /// </summary>
     public void Leave(PoolMember member)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             member.HasLeft = true;
             member.Account.Members.Remove(member);
@@ -122,7 +122,7 @@ internal sealed class PagePool
     /// <returns>False if the shard got no page, and must evict its own entries.</returns>
     public bool TryGrow(PoolMember member, int pages)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             int wanted = member.HasLeft ? 0 : Math.Min(pages, member.MaxPages - member.Pages);
             while (wanted > 0 && _freePages <= 0 && TryFreePages(member, wanted)) continue;
@@ -143,7 +143,7 @@ internal sealed class PagePool
     /// </summary>
     public bool CanClaim(PoolMember member, int totalPages)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (totalPages > member.MaxPages) return false;
             while (totalPages > GetClaimablePages(member))
@@ -162,7 +162,7 @@ internal sealed class PagePool
     /// <returns>False if the shard got no page, for example because the remaining pages are pinned.</returns>
     public bool TryClaim(PoolMember member, int totalPages)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             int wanted = member.HasLeft ? 0 : totalPages - member.Pages;
             while (_freePages < wanted && TryFreePagesForClaim(member, wanted - _freePages)) continue;
@@ -180,7 +180,7 @@ internal sealed class PagePool
     /// </summary>
     public bool TryGrowForCopy(PoolMember member, int pages)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (TryGrow(member, pages)) return true;
             return TryEvictFromAnyShard(pages, spared: member.Account) && TryGrow(member, pages);
@@ -190,7 +190,7 @@ internal sealed class PagePool
     /// <inheritdoc cref="SharedBudget.Tick"/>
     public void Tick()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_leavingMembers.Count > 0) _leavingMembers.RemoveAll(TryFreeAllPages);
             foreach (PoolMember member in _members)
@@ -204,7 +204,7 @@ internal sealed class PagePool
     /// <summary>Adds a message to <paramref name="errors"/> for each inconsistency. Intended for tests.</summary>
     public void CheckConsistency(ICollection<string> errors)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             int held = _members.Concat(_leavingMembers).Sum(member => member.Pages);
             if (held + _freePages != PageCount) errors.Add($"{held} held and {_freePages} free of {PageCount} pages");

@@ -16,7 +16,7 @@ internal sealed class WeakArrayPool : ArrayPool<byte>
     /// <summary>A reused array exceeds the requested length by at most one part in this many.</summary>
     private const int ExcessDivisor = 8;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly WeakReference<byte[]?>[] _arrays =
         [.. Enumerable.Range(0, MaxArrays).Select(static _ => new WeakReference<byte[]?>(null))];
 
@@ -24,7 +24,7 @@ internal sealed class WeakArrayPool : ArrayPool<byte>
 
     public override byte[] Rent(int minimumLength)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             // Start with the most recently returned array, which may still be in the CPU cache.
             for (int age = 1; age <= MaxArrays; age++)
@@ -45,7 +45,7 @@ internal sealed class WeakArrayPool : ArrayPool<byte>
     public override void Return(byte[] array, bool clearArray = false)
     {
         if (clearArray) Array.Clear(array);
-        lock (_lock)
+        using (_lock.Enter())
         {
             _arrays[_nextIndex].SetTarget(array);
             _nextIndex = (_nextIndex + 1) % MaxArrays;

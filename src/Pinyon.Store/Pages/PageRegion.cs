@@ -25,7 +25,7 @@ internal sealed class PageRegion
     /// </summary>
     public const int GuardBytes = 128 << 10;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     // The next page that was never used. Page 0 is never handed out, so that the reference 0 can mean "none".
     private int _nextUnusedPage = 1;
     private int _firstFreePage;
@@ -61,7 +61,7 @@ internal sealed class PageRegion
     /// <param name="owner">The shard's ID. It must be above 0, because free pages have the owner 0.</param>
     public int Rent(short owner)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_firstFreePage == 0)
             {
@@ -86,7 +86,7 @@ internal sealed class PageRegion
     {
         Invariant.Assert(States[pageNumber].Owner != 0, "A page is returned once.");
         Memory.Decommit((long)pageNumber * PageBytes, PageBytes);
-        lock (_lock)
+        using (_lock.Enter())
         {
             States[pageNumber] = new PageState { Next = _firstFreePage };
             _firstFreePage = pageNumber;

@@ -15,14 +15,14 @@ namespace Pinyon.Store.Shards;
 /// <param name="writer">Allocates and commits uncommitted entries.</param>
 /// <param name="maxValueBytes">The maximum length of a value, in bytes.</param>
 internal sealed class LargeValueAccessor(
-    Lock shardLock, ReadBuffer readBuffer, EntryRegistry registry, ShardWriter writer, int maxValueBytes)
+    OrderedLock shardLock, ReadBuffer readBuffer, EntryRegistry registry, ShardWriter writer, int maxValueBytes)
     : IValueOwner
 {
     private readonly WritePreconditionChecker _preconditions = new(registry);
 
     public bool CanHold(int keyLength, long length)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             registry.ThrowIfClosed();
             return length <= maxValueBytes && writer.TryRequestPages(keyLength, (int)length);
@@ -38,7 +38,7 @@ internal sealed class LargeValueAccessor(
         out UncommittedEntry? uncommitted)
     {
         uncommitted = null;
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             registry.ThrowIfClosed();
             bool sparesEntries = ignoresQuota || length > EntryLayout.MaxOrdinaryValueLength;
@@ -68,7 +68,7 @@ internal sealed class LargeValueAccessor(
     public WriteResult Commit(UncommittedEntry uncommitted, scoped in WriteOptions options, long now)
     {
         EntryKey key = uncommitted.HashedKey;
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             writer.RequestPages(0);
             if (options.IsUnevictableCopy) writer.RequestPagesForCopy(0);
@@ -99,7 +99,7 @@ internal sealed class LargeValueAccessor(
 
     public void Discard(uint uncommitted)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             if (!registry.IsClosed) writer.DiscardUncommitted(uncommitted);
             else registry.Held.RemoveUncommitted(uncommitted);
@@ -115,7 +115,7 @@ internal sealed class LargeValueAccessor(
         scoped EntryKey key, long now, bool isAccess, bool ignoresQuota, [NotNullWhen(true)] out EntryPin? pin)
     {
         pin = null;
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             if (entry != 0 && !registry.Held.TryPin(entry, ignoresQuota)) return false;
@@ -139,7 +139,7 @@ internal sealed class LargeValueAccessor(
     /// <inheritdoc cref="EntryStore.TryReadRange"/>
     public bool TryReadRange(scoped EntryKey key, ulong version, long start, scoped Span<byte> target, long now)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             if (entry == 0) return false;
@@ -153,7 +153,7 @@ internal sealed class LargeValueAccessor(
     public bool TryPatch(
         EntryKey key, PatchRanges ranges, int origin, in WriteOptions options, long now, int addedBytes)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             if (entry == 0 || !ConditionEvaluator.IsMet(in options, registry.Memory.Version(entry))) return false;
@@ -175,7 +175,7 @@ internal sealed class LargeValueAccessor(
     /// <inheritdoc cref="EntryStore.GetChecksum"/>
     public ulong? GetChecksum(scoped EntryKey key, ulong version, long now)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             if (entry == 0 || registry.Memory.Version(entry) != version) return null;
@@ -186,7 +186,7 @@ internal sealed class LargeValueAccessor(
     /// <inheritdoc cref="EntryStore.GetSpareBytes"/>
     public int GetSpareBytes(scoped EntryKey key, long now)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             return entry == 0 || registry.Held.IsPinned(entry) ? 0 : registry.Memory.ReadShape(entry).SpareBytes;
@@ -195,7 +195,7 @@ internal sealed class LargeValueAccessor(
 
     public void Unpin(uint entry)
     {
-        lock (shardLock) registry.Held.Unpin(entry);
+        using (shardLock.Enter()) registry.Held.Unpin(entry);
     }
 
     private void RecordAccessLocked(uint entry, ulong hash, long now)

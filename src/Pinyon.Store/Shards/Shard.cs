@@ -25,7 +25,7 @@ internal sealed class Shard : IDisposable
     //   directory, groups  (EntryMemory, SlabAllocator)        EntryRegistry: keeps all structures consistent
     //       │                                                  ├─ TimerWheel        finds expired entries
     //       └── recorded reads ──► ReadBuffer ── in batches ─► └─ IEvictionPolicy   selects victims
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Shard);
     private readonly ReadBuffer _readBuffer;
     private readonly EntryIndex _index;
     private readonly EntryMemory _memory;
@@ -76,7 +76,7 @@ internal sealed class Shard : IDisposable
     {
         get
         {
-            lock (_lock) return !_registry.Held.IsEmpty;
+            using (_lock.Enter()) return !_registry.Held.IsEmpty;
         }
     }
 
@@ -91,7 +91,7 @@ internal sealed class Shard : IDisposable
         scoped in WriteOptions options,
         long now)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             int valueLength = prefix.Length + value.Length;
             bool canHold = TryRequestPagesLocked(key.Bytes.Length, valueLength);
@@ -120,7 +120,7 @@ internal sealed class Shard : IDisposable
 
     public WriteResult Remove(scoped EntryKey key, scoped in WriteOptions options, long now)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (LeavesTombstone(in options, now)) _writer.RequestPages(key.Bytes.Length);
             uint entry = _registry.Find(key, now);
@@ -140,7 +140,7 @@ internal sealed class Shard : IDisposable
     public WriteResult SetExpiration(
         scoped EntryKey key, scoped ReadOnlySpan<byte> prefix, scoped in WriteOptions options, long now)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             // Request pages for a second copy of a small value, because the entry may have to be rewritten.
             int valueLength = GetValueLengthLocked(key, now);
@@ -178,7 +178,7 @@ internal sealed class Shard : IDisposable
     {
         Span<uint> group = stackalloc uint[BucketGroup.MaxEntries];
         buffer.Begin(this);
-        lock (_lock)
+        using (_lock.Enter())
         {
             _registry.ThrowIfClosed();
             int count = needsTombstones
@@ -200,7 +200,7 @@ internal sealed class Shard : IDisposable
     public bool TryCopyStart(scoped EntryKey key, long now, Span<byte> target, out EntryInfo info)
     {
         info = default;
-        lock (_lock)
+        using (_lock.Enter())
         {
             uint entry = _registry.FindLive(key, now);
             if (entry == 0) return false;
@@ -214,7 +214,7 @@ internal sealed class Shard : IDisposable
     /// <returns>The number of timer wheel steps taken, at most <paramref name="maxWork"/>.</returns>
     public int RemoveExpired(long now, int maxWork)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             return _registry.RemoveExpired(now, maxWork);
         }
@@ -225,7 +225,7 @@ internal sealed class Shard : IDisposable
     /// </summary>
     public void CollectHotKeys(int count, long now, List<HotKey> target)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _registry.ThrowIfClosed();
             _readBuffer.DrainAll(_registry.Policy, _registry.HotKeys, _index, now);
@@ -244,18 +244,18 @@ internal sealed class Shard : IDisposable
     /// <inheritdoc cref="EntryStore.MayHaveEvicted"/>
     public bool MayHaveEvicted(ulong version)
     {
-        lock (_lock) return _registry.MayHaveEvicted(version);
+        using (_lock.Enter()) return _registry.MayHaveEvicted(version);
     }
 
     /// <summary>Returns the number of entries, or null if some of them may have expired.</summary>
     public long? TryCountUnexpired(long now)
     {
-        lock (_lock) return _registry.MayHaveExpired(now) ? null : _registry.Counters.Entries;
+        using (_lock.Enter()) return _registry.MayHaveExpired(now) ? null : _registry.Counters.Entries;
     }
 
     public void AddCountersTo(ref ShardCounters total)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             total.Add(in _registry.Counters);
             total.ExpiringEntries += _registry.Wheel.Count - _registry.Tombstones.Count;
@@ -275,13 +275,13 @@ internal sealed class Shard : IDisposable
     /// <summary>Passes the shard's data structures to a test, under the shard's lock.</summary>
     public void Inspect(Action<EntryRegistry> inspect)
     {
-        lock (_lock) inspect(_registry);
+        using (_lock.Enter()) inspect(_registry);
     }
 
     /// <summary>Closes the shard, so that later reads and writes throw <see cref="ObjectDisposedException"/>.</summary>
     public void Close()
     {
-        lock (_lock) _registry.Close();
+        using (_lock.Enter()) _registry.Close();
     }
 
     /// <summary>Returns the pages of a closed shard to its shared budget, instead of <see cref="Dispose"/>.</summary>

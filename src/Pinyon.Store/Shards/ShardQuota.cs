@@ -31,7 +31,7 @@ internal sealed class ShardQuota : PoolMember
     // Evicted entries are assumed to leave gaps of up to 1/16 of the remaining entries' size, which free no page.
     private const int FragmentationDivisor = 16;
 
-    private readonly Lock _shardLock;
+    private readonly OrderedLock _shardLock;
     private readonly EntryRegistry _registry;
     private readonly SpaceReclaimer _reclaimer;
     private readonly Func<PoolMember, int, bool> _tryGrow;
@@ -47,7 +47,7 @@ internal sealed class ShardQuota : PoolMember
     /// <param name="registry">The shard's entries and the data structures that track them.</param>
     /// <param name="reclaimer">Frees pages by compacting and evicting.</param>
     public ShardQuota(
-        in ShardLimits limits, short ownerId, Lock shardLock, EntryRegistry registry, SpaceReclaimer reclaimer)
+        in ShardLimits limits, short ownerId, OrderedLock shardLock, EntryRegistry registry, SpaceReclaimer reclaimer)
         : base(limits.Pool!.Account, ownerId)
     {
         _shardLock = shardLock;
@@ -119,7 +119,7 @@ internal sealed class ShardQuota : PoolMember
 
     public override void AddPages(int pages, int expectedPages)
     {
-        lock (_shardLock)
+        using (_shardLock.Enter())
         {
             _registry.ChangePageLimit(pages);
             if (_registry.IsClosed || _registry.CountsEntries) return;
@@ -133,7 +133,7 @@ internal sealed class ShardQuota : PoolMember
     public override int ReleaseUnusedPages(int pages)
     {
         if (!_offersPages) return 0;
-        lock (_shardLock)
+        using (_shardLock.Enter())
         {
             if (_registry.IsClosed || _wasShort) return 0;
             int headroom = HeadroomPages;
@@ -146,7 +146,7 @@ internal sealed class ShardQuota : PoolMember
 
     public override int EvictPages(int pages)
     {
-        lock (_shardLock)
+        using (_shardLock.Enter())
         {
             // Retain pages for small values beside the pinned ones, which can exceed the shard's guarantee.
             pages = Math.Min(pages, _registry.PageLimit - _registry.Allocator.PinnedPages - MinEntryPages);
@@ -159,7 +159,7 @@ internal sealed class ShardQuota : PoolMember
 
     public override bool TryReleaseAllPages()
     {
-        lock (_shardLock)
+        using (_shardLock.Enter())
         {
             if (!_registry.Held.IsEmpty) return false;
             Account.Pool.Region.ReturnAll(OwnerId);
@@ -170,7 +170,7 @@ internal sealed class ShardQuota : PoolMember
 
     public override void Tick()
     {
-        lock (_shardLock)
+        using (_shardLock.Enter())
         {
             bool mayOffer = !_wasShort && !_registry.IsClosed;
             _wasShort = false;

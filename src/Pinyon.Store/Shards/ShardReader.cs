@@ -15,7 +15,8 @@ namespace Pinyon.Store.Shards;
 /// <param name="sequence">The sequence lock that detects writes during a read.</param>
 /// <param name="readBuffer">The buffer that records reads for the eviction policy.</param>
 /// <param name="registry">The shard's entries and the data structures that track them.</param>
-internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuffer readBuffer, EntryRegistry registry)
+internal sealed class ShardReader(
+    OrderedLock shardLock, SequenceLock sequence, ReadBuffer readBuffer, EntryRegistry registry)
 {
     // The number of lock-free attempts after which a read takes the shard's lock instead. An attempt finds the entry
     // and copies the value, and is repeated if the sequence lock shows that a write happened in the meantime.
@@ -194,7 +195,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
 
     private void RefreshOrExpire(scoped EntryKey key, long now)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             if (entry != 0) registry.RestartTimeToIdle(entry, key.Hash, now);
@@ -212,7 +213,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     {
         byte[] copy;
         EntryInfo info;
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             if (entry == 0)

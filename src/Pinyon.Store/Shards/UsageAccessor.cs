@@ -11,7 +11,7 @@ namespace Pinyon.Store.Shards;
 /// <param name="readBuffer">The buffered reads, which reach the read log when they are drained.</param>
 /// <param name="registry">The shard's entries and the data structures that track them.</param>
 /// <param name="shardBits">The base-2 logarithm of the number of shards, among which the limits are divided.</param>
-internal sealed class UsageAccessor(Lock shardLock, ReadBuffer readBuffer, EntryRegistry registry, int shardBits)
+internal sealed class UsageAccessor(OrderedLock shardLock, ReadBuffer readBuffer, EntryRegistry registry, int shardBits)
 {
     /// <summary>The maximum number of logged hits that one call takes from a store.</summary>
     private const int MaxHitsPerCall = 2_048;
@@ -27,7 +27,7 @@ internal sealed class UsageAccessor(Lock shardLock, ReadBuffer readBuffer, Entry
     /// <inheritdoc cref="EntryStore.GetUsage"/>
     public EntryUsage? Get(scoped EntryKey key, long now)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             return entry == 0 ? null : GetLocked(entry, now);
@@ -37,7 +37,7 @@ internal sealed class UsageAccessor(Lock shardLock, ReadBuffer readBuffer, Entry
     /// <inheritdoc cref="EntryStore.MergeUsage"/>
     public bool Merge(scoped EntryKey key, ulong version, EntryUsage usage, long now)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             uint entry = registry.FindLive(key, now);
             if (entry == 0) return false;
@@ -50,18 +50,18 @@ internal sealed class UsageAccessor(Lock shardLock, ReadBuffer readBuffer, Entry
 
     public void SetLogging(bool isEnabled)
     {
-        lock (shardLock) _log.IsEnabled = isEnabled;
+        using (shardLock.Enter()) _log.IsEnabled = isEnabled;
     }
 
     public void StartLogPeriod()
     {
-        lock (shardLock) _log.StartPeriod();
+        using (shardLock.Enter()) _log.StartPeriod();
     }
 
     /// <summary>Moves this shard's share of one batch of logged reads to <paramref name="target"/>.</summary>
     public void TakeLoggedReads(long now, List<LoggedRead> target)
     {
-        lock (shardLock)
+        using (shardLock.Enter())
         {
             registry.ThrowIfClosed();
             readBuffer.DrainAll(registry.Policy, registry.HotKeys, registry.Index, now);
@@ -76,7 +76,7 @@ internal sealed class UsageAccessor(Lock shardLock, ReadBuffer readBuffer, Entry
         {
             for (int i = 0; i < maxCount && keyBytes < MaxKeyBytesPerCall >> shardBits; i++)
             {
-                lock (shardLock)
+                using (shardLock.Enter())
                 {
                     bool isTaken = isIdleRestart ? _log.TryTakeIdleRestart(out ulong hash) : _log.TryTakeHit(out hash);
                     if (!isTaken) return;

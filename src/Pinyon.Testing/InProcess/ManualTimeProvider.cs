@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Pinyon.Testing.InProcess;
 
 /// <summary>A virtual clock that advances only when a test tells it to.</summary>
@@ -15,6 +17,7 @@ namespace Pinyon.Testing.InProcess;
 /// </remarks>
 internal sealed class ManualTimeProvider : TimeProvider, IVirtualTime
 {
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "Like the runtime's timers, it is used under any lock.")]
     private readonly Lock _lock = new();
 
     // The scheduled timers, ordered by due time. When a timer is rescheduled or removed, its old item stays in this

@@ -52,7 +52,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     private readonly KeyHistory _keyHistory;
     private readonly JoinCondition _joinCondition;
     private readonly ClusterConnector? _connector;
-    private int _tickCount;
+    private long _tickCount;
     private volatile bool _isMaintenanceFailing;
 
     /// <summary>Starts a single node that owns all keys and opens no port.</summary>
@@ -223,7 +223,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
             _components.Add(meter.CreateInstruments(StatisticsSource));
             Views.Start([LocalGroups, log, _slots, _keyEvents, _keyEvents.Notifier, confirmer]);
-            _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
+            StartTicking(options.TimeProvider);
             _components.Add(tasks);
         }
         catch
@@ -463,6 +463,17 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         });
     }
 
+    private void StartTicking(TimeProvider time)
+    {
+        const string ThreadName = "pinyon maintenance";
+        StallWatchdog watchdog = Api.Health.Threads.Watchdog;
+
+        // The next tick is always due soon, so this thread is never idle.
+        watchdog.Watch(ThreadName, () => Volatile.Read(ref _tickCount) + 1);
+        _components.Add(Ticker.Start(time, ThreadName, TickInterval, Tick));
+        _components.Add(Ticker.Start(time, "pinyon watchdog", StallWatchdog.Interval, watchdog.Check));
+    }
+
     private void TickEverySecond()
     {
         Context.RequestLog.Refresh();
@@ -475,6 +486,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
     private void Tick()
     {
+        long tickCount = Interlocked.Increment(ref _tickCount);
         try
         {
             Views.LocalState.Health.Tick(Views.Current.Slots.IsLargeCluster);
@@ -488,7 +500,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             foreach (LocalGroup localGroup in LocalGroups.All) localGroup.Maintenance.Tick(MaxWorkPerTick);
             _memory.Tick();
             Api.OnTick?.Invoke();
-            if (Interlocked.Increment(ref _tickCount) % TicksPerSecond == 0) TickEverySecond();
+            if (tickCount % TicksPerSecond == 0) TickEverySecond();
             Views.LocalState.Health.ExpectTickAfter(TickInterval);
             _isMaintenanceFailing = false;
         }

@@ -22,6 +22,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private readonly Dictionary<HostPort, (PeeringOptions Options, MessageBudgets Budgets)> _processes = [];
     private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
     private readonly List<(HostPort From, HostPort To, SimulatedChannel Way)> _channels = [];
+    private readonly List<(HostPort From, HostPort To, SimulatedChannel There, SimulatedChannel Back)> _opened = [];
 
     /// <inheritdoc cref="SimulatedChannel.BytesPerSecond"/>
     public double BytesPerSecond { get; init; } = double.PositiveInfinity;
@@ -66,6 +67,18 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void BreakConnections(Member first, Member other) => BreakAll((from, to) =>
         (from == first.Address && to == other.Address) || (from == other.Address && to == first.Address));
 
+    /// <summary>Resets and refuses the connections that one member opens to another, but not the others.</summary>
+    public void RefuseConnections(Member from, Member to)
+    {
+        _links[(from.Address, to.Address)] = InProcessLinkState.Refused;
+        foreach ((HostPort opener, HostPort acceptor, SimulatedChannel there, SimulatedChannel back) in _opened)
+        {
+            if (opener != from.Address || acceptor != to.Address) continue;
+            there.Break();
+            back.Break();
+        }
+    }
+
     /// <summary>Makes all established connections silent, as a firewall that restarts does.</summary>
     public void ForgetConnections() => _channels.ForEach(static each => each.Way.IsOpen = false);
 
@@ -100,7 +113,10 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private (SimulatedChannel There, SimulatedChannel Back) Open(Member from, Member to)
     {
         _channels.RemoveAll(static each => each.Way.IsOver);
-        return (Make(from, to), Make(to, from));
+        _opened.RemoveAll(static each => each.There.IsOver);
+        (SimulatedChannel there, SimulatedChannel back) = (Make(from, to), Make(to, from));
+        _opened.Add((from.Address, to.Address, there, back));
+        return (there, back);
 
         SimulatedChannel Make(Member start, Member end)
         {

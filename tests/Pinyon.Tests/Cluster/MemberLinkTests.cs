@@ -160,6 +160,25 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
+    public Task A_ping_never_runs_on_the_stack_of_a_send_that_has_entered_the_inline_context() => Task.Run(
+        async () =>
+        {
+            var callerLock = new Lock();
+            bool? holdsLock = null;
+            _connect = () => new ObservedPeer(() => holdsLock = callerLock.IsHeldByCurrentThread);
+            MemberLink link = Make(Links.NodeAt(_time));
+
+            InlineContext.Enter();
+            Task<bool> probe;
+            lock (callerLock) probe = link.ProbeAsync();
+            InlineContext.Exit();
+
+            (await probe).ShouldBeTrue();
+            holdsLock.ShouldBe(false);
+        },
+        TestContext.Current.CancellationToken);
+
+    [Fact]
     public void The_hello_carries_the_name_and_run_ID_and_clock_of_the_local_node()
     {
         NodeContext node = Links.NodeAt(_time);
@@ -186,6 +205,20 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         Member member = TestCluster.MemberNamed("b");
         GrantedReadLease granted = new ReadLeaseGrantor(node.Clock, node.Time).Add(member.Name);
         return new MemberLink(member, this, granted, new ReadLeaseCounters(), node, new(node), this);
+    }
+
+    private sealed class ObservedPeer(Action onSend) : IPeer
+    {
+        public ValueTask<PeerReply> SendAsync(
+            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        {
+            onSend();
+            return new(new PeerReply(RingChecksum: 5, Clock: 0, []));
+        }
+
+        public void Dispose()
+        {
+        }
     }
 
     /// <summary>A peer that loses its first call, and answers all others.</summary>

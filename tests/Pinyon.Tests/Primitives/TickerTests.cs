@@ -8,7 +8,7 @@ public sealed class TickerTests
         var second = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var release = new ManualResetEventSlim();
         int ticks = 0;
-        IAsyncDisposable ticker = Ticker.Start(TimeProvider.System, TimeSpan.FromMilliseconds(1), () =>
+        IAsyncDisposable ticker = Ticker.Start(TimeProvider.System, "test", TimeSpan.FromMilliseconds(1), () =>
         {
             if (++ticks != 2) return;
             second.SetResult(Thread.CurrentThread.IsThreadPoolThread);

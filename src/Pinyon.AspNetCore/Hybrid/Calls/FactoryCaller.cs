@@ -19,7 +19,7 @@ internal sealed class FactoryCaller(long calledAt)
 #pragma warning restore CA1001
 {
     private readonly CancellationTokenSource _revoked = new();
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly List<ResourceUse> _uses = [];
     private volatile bool _hasLeft;
     private volatile bool _lendsTransaction;
@@ -54,7 +54,7 @@ internal sealed class FactoryCaller(long calledAt)
     /// <summary>Returns whether the innermost factory of this caller is using a resource.</summary>
     public bool IsUsing(object resource)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (ResourceUse use in _uses)
             {
@@ -68,7 +68,7 @@ internal sealed class FactoryCaller(long calledAt)
     /// <summary>Registers a use. Returns false if it needs this caller, and this caller has left.</summary>
     public bool TryAdd(ResourceUse use)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_hasLeft && use.Owner != this) return false;
             _uses.Add(use);
@@ -78,7 +78,7 @@ internal sealed class FactoryCaller(long calledAt)
 
     public void Remove(ResourceUse use)
     {
-        lock (_lock) _uses.Remove(use);
+        using (_lock.Enter()) _uses.Remove(use);
     }
 
     /// <summary>Records that the factory uses the caller's transaction. Returns false if it must not.</summary>
@@ -105,7 +105,7 @@ internal sealed class FactoryCaller(long calledAt)
     /// <summary>Refuses further uses of the caller's resources, and cancels and awaits the running ones.</summary>
     public Task LeaveAsync()
     {
-        lock (_lock) _hasLeft = true;
+        using (_lock.Enter()) _hasLeft = true;
         return RecallAsync(static (use, caller) => use.Owner != caller, this);
     }
 
@@ -179,6 +179,6 @@ internal sealed class FactoryCaller(long calledAt)
 
     private ResourceUse[] Find(Func<ResourceUse, object, bool> matches, object argument)
     {
-        lock (_lock) return _uses.Count == 0 ? [] : [.. _uses.Where(use => matches(use, argument))];
+        using (_lock.Enter()) return _uses.Count == 0 ? [] : [.. _uses.Where(use => matches(use, argument))];
     }
 }

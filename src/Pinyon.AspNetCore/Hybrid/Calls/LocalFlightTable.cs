@@ -23,7 +23,7 @@ internal sealed class LocalFlightTable
 
     private readonly HashSet<string> _foregroundKeys = new(StringComparer.Ordinal);
     private readonly Dictionary<string, List<LocalFlight>> _flights = new(StringComparer.Ordinal);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private long _lastSequence;
 
     /// <summary>
@@ -40,7 +40,7 @@ internal sealed class LocalFlightTable
     /// </summary>
     public LocalFlight Join(HybridCall call, Type type, long now, out bool isNew)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_flights.TryGetValue(call.KeyText, out List<LocalFlight>? keyFlights))
             {
@@ -68,7 +68,7 @@ internal sealed class LocalFlightTable
     public void Leave(LocalFlight? flight, bool isInitiator, bool continueInBackground)
     {
         if (flight is null || flight.Completed.Task.IsCompleted) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             flight.HasInitiatorLeft |= isInitiator;
             flight.ContinuesInBackground |= continueInBackground;
@@ -85,7 +85,7 @@ internal sealed class LocalFlightTable
     /// </summary>
     public bool NeedsForegroundLoad(string key)
     {
-        lock (_lock) return _foregroundKeys.Contains(key);
+        using (_lock.Enter()) return _foregroundKeys.Contains(key);
     }
 
     /// <summary>Removes a finished load from the table, and wakes its waiters with the result.</summary>
@@ -94,7 +94,7 @@ internal sealed class LocalFlightTable
     /// <param name="needsForegroundLoad">The key's new result of <see cref="NeedsForegroundLoad"/>.</param>
     public void Complete(LocalFlight flight, object result, bool needsForegroundLoad)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             RemoveLocked(flight);
             if (_foregroundKeys.Count >= MaxForegroundKeys) _foregroundKeys.Clear();
@@ -114,7 +114,7 @@ internal sealed class LocalFlightTable
     /// </summary>
     public void Detach(LocalFlight flight)
     {
-        lock (_lock) RemoveLocked(flight);
+        using (_lock.Enter()) RemoveLocked(flight);
         flight.Detached.TrySetResult();
     }
 
@@ -126,7 +126,7 @@ internal sealed class LocalFlightTable
     public void DetachAndWrite(string key, Action write)
     {
         List<LocalFlight>? detached;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _flights.Remove(key, out detached);
             write();
@@ -142,7 +142,7 @@ internal sealed class LocalFlightTable
     /// <returns>True if the result was stored.</returns>
     public bool TryStore(LocalFlight flight, Action store)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isAttached = _flights.GetValueOrDefault(flight.Call.KeyText)?.Contains(flight) == true;
             if (isAttached) store();

@@ -19,7 +19,7 @@ internal sealed class L1Cache
     private readonly ConcurrentDictionary<string, L1Entry>.AlternateLookup<ReadOnlySpan<char>> _bySpan;
     private readonly LinkedList<L1Entry> _evictionOrder = [];
     private readonly ConcurrentQueue<string> _evictedKeys = [];
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly HybridEventReporter? _events;
     private readonly long _maxBytes;
     private LinkedListNode<L1Entry>? _hand;
@@ -67,7 +67,7 @@ internal sealed class L1Cache
     /// </summary>
     public void Put(L1Entry entry)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             L1Entry? old = Find(entry.Key);
             if (!CanStore(entry.Size))
@@ -106,7 +106,7 @@ internal sealed class L1Cache
     public void Remove(L1Entry? entry)
     {
         if (entry is null) return;
-        lock (_lock) RemoveLocked(entry);
+        using (_lock.Enter()) RemoveLocked(entry);
     }
 
     /// <summary>
@@ -125,7 +125,7 @@ internal sealed class L1Cache
     /// <summary>Removes all entries, and disables the cache so that it stores no new ones.</summary>
     public void Close()
     {
-        lock (_lock) _maxEntries = 0;
+        using (_lock.Enter()) _maxEntries = 0;
         Sweep(long.MaxValue);
     }
 

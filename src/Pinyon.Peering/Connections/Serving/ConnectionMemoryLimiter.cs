@@ -16,7 +16,7 @@ internal sealed class ConnectionMemoryLimiter(long maxBytes)
     /// </summary>
     public const int MinReportedChange = 64 << 10;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<InboundConnection, long> _usage = [];
     private long _total;
 
@@ -25,7 +25,7 @@ internal sealed class ConnectionMemoryLimiter(long maxBytes)
     {
         get
         {
-            lock (_lock) return _total;
+            using (_lock.Enter()) return _total;
         }
     }
 
@@ -39,7 +39,7 @@ internal sealed class ConnectionMemoryLimiter(long maxBytes)
     /// </returns>
     public InboundConnection? Report(InboundConnection connection, long bytes)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _usage.Remove(connection, out long before);
             _total += bytes - before;

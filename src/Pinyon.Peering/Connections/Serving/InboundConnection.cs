@@ -23,6 +23,7 @@ internal sealed class InboundConnection : IPeer
     private readonly Responder _responder;
     private readonly CancellationTokenSource _closing = new();
     private IClientNodeSession? _session;
+    private IDisposable? _memberRegistration;
     private IDisposable? _loadTracking;
     private ulong _announcedSequence;
     private long _bytesReceived;
@@ -166,8 +167,17 @@ internal sealed class InboundConnection : IPeer
         _handshakeTimer.Dispose();
         Version = HelloMessage.NegotiateVersion(self, hello.Peer)!.Value;
         IsAddressedByName = hello.RecipientName.Length > 0;
+        if (!hello.HasClientRole && hello.Peer.Name.Length > 0) RegisterMember(hello.Peer.Name);
         _writer.Open(_stream, answer.ToBytes(), _context.Handler.Watermarks);
         return true;
+    }
+
+    private void RegisterMember(string name)
+    {
+        _responder.SendingMember = name;
+        IDisposable? registration = _context.Handler.AcceptMember(name, test: () => _ = Multiplexer.WhenReadAsync());
+        Interlocked.Exchange(ref _memberRegistration, registration);
+        if (Volatile.Read(ref _isClosed) != 0) EndSession();
     }
 
     private bool TryStartSession(string name)
@@ -194,6 +204,7 @@ internal sealed class InboundConnection : IPeer
 
     private void EndSession()
     {
+        Interlocked.Exchange(ref _memberRegistration, null)?.Dispose();
         if (Interlocked.Exchange(ref _session, null) is not { } session) return;
         session.Dispose();
         _loadTracking?.Dispose();

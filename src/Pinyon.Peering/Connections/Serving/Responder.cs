@@ -41,6 +41,9 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
     /// <summary>The number of requests for keys, groups and channels, which excludes heartbeats.</summary>
     public long DataRequests { get; private set; }
 
+    /// <summary>The name of the member that has opened the connection, or null if it is not a member's.</summary>
+    public string? SendingMember { get; set; }
+
     /// <summary>Called when <see cref="BufferedBytes"/> may have changed.</summary>
     public Action? OnBuffered { get; init; }
 
@@ -129,6 +132,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
 
         // 2. Run the handler. Most requests complete synchronously and are answered here.
         request.BudgetTimeout = GetBudgetTimeout(request.Header);
+        request.SendingMember = SendingMember;
         CancellationTokenSource? cancellation = operation.IsCancellable() ? RentCancellationSource() : null;
         CancellationToken token = cancellation?.Token ?? closing;
         bool mustWait = isDetached || MustAwaitReader(operation);
@@ -203,6 +207,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             }
 
             request.BudgetTimeout = deadline.Remaining;
+            request.SendingMember = SendingMember;
             return await Handler.HandleAsync(request, token);
         }
         finally

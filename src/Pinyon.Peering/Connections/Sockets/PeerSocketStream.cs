@@ -20,7 +20,7 @@ internal sealed class PeerSocketStream : Stream, ISocketListener, IValueTaskSour
     private const int MaxUnsentBytes = 256 << 10;
 
     private readonly Socket _socket;
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Connection);
     private volatile IoThread? _thread;
     private ManualResetValueTaskSourceCore<int> _read;
 
@@ -65,7 +65,7 @@ internal sealed class PeerSocketStream : Stream, ISocketListener, IValueTaskSour
     /// <summary>Lets a thread complete the reads and writes from now on.</summary>
     public void Attach(IoThread thread)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _mayHaveData = true;
             if (_isDisposed) return;
@@ -176,7 +176,7 @@ internal sealed class PeerSocketStream : Stream, ISocketListener, IValueTaskSour
 
     protected override void Dispose(bool disposing)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isDisposed) return;
             _isDisposed = true;

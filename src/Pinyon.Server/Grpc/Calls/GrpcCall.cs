@@ -24,7 +24,7 @@ internal sealed class GrpcCall
     private const int RefusedStream = 0x7;
     private const int EnhanceYourCalm = 0xB;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly GrpcConnection _connection;
     private readonly IHttpResetFeature _stream;
     private readonly int _streamId;
@@ -93,7 +93,7 @@ internal sealed class GrpcCall
     /// <exception cref="ApiException">The call has been aborted, and must have no effect.</exception>
     public void BeginExecuting()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isAborted) throw new ApiException(ApiError.Busy);
             IsRepeatable = false;
@@ -195,7 +195,7 @@ internal sealed class GrpcCall
         }
 
         int errorCode;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isAborted || _streamEnded.IsCompleted) return;
             _isAborted = true;

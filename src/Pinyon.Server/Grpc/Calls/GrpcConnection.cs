@@ -6,7 +6,7 @@ namespace Pinyon.Server.Grpc.Calls;
 /// <summary>One HTTP/2 connection to the gRPC port. It is available to its calls as a feature.</summary>
 internal sealed class GrpcConnection : IDisposable
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private readonly Dictionary<int, (GrpcCall Call, TaskCompletionSource Ended)> _openStreams = [];
     private readonly ConnectionContext _context;
     private readonly Http2MemoryMeter _meter;
@@ -43,7 +43,7 @@ internal sealed class GrpcConnection : IDisposable
     public Task TrackStream(int streamId, GrpcCall call)
     {
         var ended = new TaskCompletionSource();
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isClosed) return Task.CompletedTask;
             _openStreams.Add(streamId, (call, ended));
@@ -56,7 +56,7 @@ internal sealed class GrpcConnection : IDisposable
     public void EndStream(int streamId)
     {
         TaskCompletionSource? ended;
-        lock (_lock) ended = _openStreams.Remove(streamId, out var stream) ? stream.Ended : null;
+        using (_lock.Enter()) ended = _openStreams.Remove(streamId, out var stream) ? stream.Ended : null;
         if (!_isClosed) _meter.OnResponseEnded(streamId, isCall: ended is not null);
         ended?.SetResult();
     }
@@ -67,7 +67,7 @@ internal sealed class GrpcConnection : IDisposable
     /// </summary>
     public void AddExecutingCalls(int count)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _executingCalls += count;
             Permit?.MarkActive();
@@ -81,7 +81,7 @@ internal sealed class GrpcConnection : IDisposable
     public void Dispose()
     {
         int[] streamIds;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isClosed = true;
             streamIds = [.. _openStreams.Keys];
@@ -93,7 +93,7 @@ internal sealed class GrpcConnection : IDisposable
     private void OnDataSent(int streamId, int bytes)
     {
         GrpcCall? call;
-        lock (_lock) call = _openStreams.GetValueOrDefault(streamId).Call;
+        using (_lock.Enter()) call = _openStreams.GetValueOrDefault(streamId).Call;
         call?.Memory?.OnSent(bytes);
     }
 }

@@ -26,7 +26,7 @@ internal sealed class Http2MemoryMeter(ClientConnectionLimiter.Permit? permit, T
 
     private static readonly TimeSpan MaxLingerTime = TimeSpan.FromSeconds(7);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly HashSet<int> _unfinishedRequests = [];
     private readonly Dictionary<int, (int Bytes, long EndedAt)> _lingering = [];
     private bool _hasSplitHeaders;
@@ -43,16 +43,15 @@ internal sealed class Http2MemoryMeter(ClientConnectionLimiter.Permit? permit, T
 
     public void OnRequestStarted(int streamId)
     {
-        lock (_lock) _unfinishedRequests.Add(streamId);
+        using (_lock.Enter()) _unfinishedRequests.Add(streamId);
     }
 
     /// <summary>Records that the client has ended or reset its request.</summary>
     public void OnRequestEnded(int streamId)
     {
-        lock (_lock)
-        {
-            if (!_unfinishedRequests.Remove(streamId)) ReleaseLocked(streamId);
-        }
+        int releasedBytes;
+        using (_lock.Enter()) releasedBytes = _unfinishedRequests.Remove(streamId) ? 0 : ReleaseLocked(streamId);
+        if (releasedBytes > 0) permit?.Charge(-releasedBytes);
     }
 
     /// <summary>Records that the node has ended or reset a stream.</summary>
@@ -60,22 +59,22 @@ internal sealed class Http2MemoryMeter(ClientConnectionLimiter.Permit? permit, T
     /// <param name="isCall">False if Kestrel has refused the stream, whose header size is then unknown.</param>
     public void OnResponseEnded(int streamId, bool isCall)
     {
-        lock (_lock)
+        int bytes = isCall ? StreamBytes : MaxHeaderBlockBytes;
+        long releasedBytes = 0;
+        using (_lock.Enter())
         {
             if (!_unfinishedRequests.Remove(streamId)) return;
             foreach ((int id, (_, long endedAt)) in _lingering)
             {
-                if (time.GetElapsedTime(endedAt) > MaxLingerTime) ReleaseLocked(id);
+                if (time.GetElapsedTime(endedAt) > MaxLingerTime) releasedBytes += ReleaseLocked(id);
             }
 
-            int bytes = isCall ? StreamBytes : MaxHeaderBlockBytes;
             _lingering[streamId] = (bytes, time.GetTimestamp());
-            permit?.Charge(bytes);
         }
+
+        // A charge can close other connections, so it is made outside the lock.
+        permit?.Charge(bytes - releasedBytes);
     }
 
-    private void ReleaseLocked(int streamId)
-    {
-        if (_lingering.Remove(streamId, out var stream)) permit?.Charge(-stream.Bytes);
-    }
+    private int ReleaseLocked(int streamId) => _lingering.Remove(streamId, out var stream) ? stream.Bytes : 0;
 }

@@ -27,7 +27,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     /// <summary>The number of evicted connections that may be closing without holding up new ones.</summary>
     private const int MaxClosing = 8;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Connection);
     private readonly LinkedList<Permit> _idleAnonymous = [];
     private readonly LinkedList<Permit> _idleAuthenticated = [];
     private readonly MemoryBudget? _extraMemory = extraMemory;
@@ -72,29 +72,31 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     private Permit? TryAcquire(Action close, bool isIdle)
     {
         Permit? victim = null;
+        bool isAdmitted;
         var permit = new Permit(this, close);
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_count == maxConnections)
             {
                 victim = FindLongestIdleLocked();
-                if (victim is null)
-                {
-                    _rejected++;
-                    OnRejected?.Invoke();
-                    return null;
-                }
-
-                EvictLocked(victim);
+                if (victim is not null) EvictLocked(victim);
             }
 
-            _count++;
-            permit.IsHeld = true;
-            if (isIdle) QueueLocked(permit);
+            isAdmitted = _count < maxConnections;
+            if (isAdmitted) AdmitLocked(permit, isIdle);
+            else _rejected++;
         }
 
         victim?.Close();
-        return permit;
+        if (!isAdmitted) OnRejected?.Invoke();
+        return isAdmitted ? permit : null;
+    }
+
+    private void AdmitLocked(Permit permit, bool isIdle)
+    {
+        _count++;
+        permit.IsHeld = true;
+        if (isIdle) QueueLocked(permit);
     }
 
     private Permit? FindLongestIdleLocked()
@@ -109,7 +111,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     {
         if (_extraMemory is null) return;
         List<Permit> victims = [];
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!permit.IsHeld) return;
             AddBytesLocked(permit, bytes);
@@ -222,7 +224,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         public void MarkAuthenticated()
         {
             if (IsAuthenticated) return;
-            lock (_limiter._lock)
+            using (_limiter._lock.Enter())
             {
                 if (!IsAuthenticated) _limiter._anonymousBytes -= ChargedBytes;
                 IsAuthenticated = true;
@@ -238,7 +240,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         /// </summary>
         public void MarkActive()
         {
-            lock (_limiter._lock)
+            using (_limiter._lock.Enter())
             {
                 Node.List?.Remove(Node);
             }
@@ -249,7 +251,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         /// </summary>
         public void MarkIdle()
         {
-            lock (_limiter._lock)
+            using (_limiter._lock.Enter())
             {
                 if (IsHeld && Node.List is null)
                 {
@@ -261,7 +263,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         /// <summary>Releases the permit when the connection has closed.</summary>
         public void Dispose()
         {
-            lock (_limiter._lock)
+            using (_limiter._lock.Enter())
             {
                 if (IsHeld) _limiter.ReleaseLocked(this);
                 if (IsClosing) _limiter.OnClosedLocked(this);

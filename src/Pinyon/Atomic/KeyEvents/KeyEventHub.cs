@@ -15,7 +15,7 @@ namespace Pinyon.KeyEvents;
 /// </summary>
 internal sealed class KeyEventHub : IViewObserver
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly ConditionalWeakTable<LocalGroup, GroupObserver> _groups = [];
 
     /// <summary>Whether keys have ever been watched. The groups then stay observed.</summary>
@@ -60,7 +60,7 @@ internal sealed class KeyEventHub : IViewObserver
     public void EnableWatches()
     {
         if (_hasWatches) return;
-        lock (_lock) _isObservingForWatches = true;
+        using (_lock.Enter()) _isObservingForWatches = true;
         ObserveAll();
         _hasWatches = true;
     }
@@ -68,7 +68,7 @@ internal sealed class KeyEventHub : IViewObserver
     public void Add(LocalGroup group)
     {
         var observer = new GroupObserver(this, group);
-        lock (_lock)
+        using (_lock.Enter())
         {
             _groups.Add(group, observer);
             ObserveLocked(group, observer);
@@ -107,7 +107,7 @@ internal sealed class KeyEventHub : IViewObserver
 
     private void ObserveAll()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach ((LocalGroup group, GroupObserver observer) in _groups) ObserveLocked(group, observer);
         }

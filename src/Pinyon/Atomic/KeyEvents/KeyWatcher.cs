@@ -42,7 +42,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     /// <summary>The time after which an unanswered request ends a watch lease.</summary>
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Watches);
     private readonly Dictionary<MemberLink, HeldWatchLease> _leases = [];
 
     private NameList _prefixes = NameList.Empty;
@@ -65,7 +65,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
 
         HeldWatchLease lease;
         LinkQueue.Ticket ticket;
-        lock (_lock)
+        using (_lock.Enter())
         {
             lease = GetLeaseLocked(link);
             if (lease.Requests.IsFull) return false;
@@ -81,7 +81,10 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
 
         // The near cache can have a value that the owner had evicted or reloaded before it recorded the watch.
         group.NearCache?.Cache.Invalidate(key.StoreKey, node.Time.Now);
-        lock (_lock) return result is { Status: PeerStatus.Ok } && WatchLeaseGrant.NumberOf(result) == lease.Number;
+        using (_lock.Enter())
+        {
+            return result is { Status: PeerStatus.Ok } && WatchLeaseGrant.NumberOf(result) == lease.Number;
+        }
     }
 
     /// <summary>
@@ -90,7 +93,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     /// </summary>
     public Task WatchPrefixesAsync(IReadOnlyCollection<CacheKey> prefixes)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             HeldWatchLease[] leases = [.. views.Current.Links.Select(GetLeaseLocked)];
             _prefixes = NameList.Of(prefixes);
@@ -138,7 +141,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
         if (Listener is not { } listener) return;
         bool hasLostWatches = false;
         bool hasMissedChanges = false;
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isActive = listener.IsActive;
             if (isActive && _prefixes.Bytes > 0)
@@ -166,7 +169,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
                 if (lease.Renewal.IsCompleted && now - lease.RenewedAt >= RenewalInterval) RenewLocked(lease);
 
                 // An unreachable owner can still accept writes from other members, unless its process has exited.
-                hasMissedChanges |= lease is { Number: 0, HasGap: true } && !link.HasExited;
+                hasMissedChanges |= lease is { Number: 0, HasGap: true } && !link.RefusesConnections;
             }
 
             hasMissedChanges &= now - _missReportedAt >= ReadLeaseTimes.Duration;
@@ -204,7 +207,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     {
         bool hasLostWatches;
         bool hasClosedGap;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_leases.TryGetValue(link, out HeldWatchLease? lease)) return;
             hasLostWatches = lease.Number != 0 && lease.Number != number;

@@ -22,7 +22,7 @@ internal sealed class KeyspaceNotifier : IViewObserver
 {
     private static readonly CacheKey SettingChannel = new("pinyon:notify-keyspace-events");
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private readonly PubSubService _channels;
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
@@ -125,7 +125,7 @@ internal sealed class KeyspaceNotifier : IViewObserver
 
     private void Adopt(Setting setting)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!setting.Replaces(_setting)) return;
             _setting = setting;

@@ -25,7 +25,7 @@ internal sealed class WatchGrantor(
 
     private static readonly TimeSpan MaxWriteDelay = TimeSpan.FromMilliseconds(KeyWatcher.RenewalInterval);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Subscribers);
     private volatile GrantedWatchLease[] _leases = [];
 
     /// <summary>Whether any member watches this node's keys.</summary>
@@ -37,7 +37,7 @@ internal sealed class WatchGrantor(
     /// <summary>Answers another member's <see cref="PeerOperation.WatchKeys"/>.</summary>
     public PeerResult[] Handle(PeerRequest request)
     {
-        lock (_lock) return Array.ConvertAll(request.Items, item => HandleLocked(request, item));
+        using (_lock.Enter()) return Array.ConvertAll(request.Items, item => HandleLocked(request, item));
     }
 
     /// <summary>Tells the members that watch some of the keys that they have changed.</summary>
@@ -45,7 +45,7 @@ internal sealed class WatchGrantor(
     public void OnKeysChanged(string group, ReadOnlySpan<CacheKey> keys, ulong origin)
     {
         ChangeReport? change = null;
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (GrantedWatchLease lease in _leases)
             {
@@ -67,7 +67,7 @@ internal sealed class WatchGrantor(
     /// <summary>Tells all watching members that any key of a group may have changed.</summary>
     public void OnGroupChanged(string group)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (GrantedWatchLease lease in _leases)
             {
@@ -160,7 +160,7 @@ internal sealed class WatchGrantor(
 
     private void Revoke(Predicate<GrantedWatchLease> condition)
     {
-        lock (_lock) _leases = Array.FindAll(_leases, lease => !condition(lease));
+        using (_lock.Enter()) _leases = Array.FindAll(_leases, lease => !condition(lease));
     }
 
     /// <summary>The keys and prefixes that one member watches, and the changes that it has not confirmed yet.</summary>

@@ -27,7 +27,7 @@ internal sealed class LinkQueue(
     /// <summary>The size up to which items share a request. Such a request fits the peer connection.</summary>
     private const int MaxRequestBytes = 48 << 10;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Queue<Request> _requests = [];
     private Request? _open;
     private long _bytes;
@@ -57,7 +57,7 @@ internal sealed class LinkQueue(
     {
         Ticket ticket = default;
         bool wasSending;
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (PeerItem item in items) ticket = AddLocked(group, item);
             wasSending = _isSending;
@@ -101,7 +101,7 @@ internal sealed class LinkQueue(
 
     private Request? TakeNext()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isSending = _requests.TryDequeue(out Request? request);
             if (request == _open) _open = null;
@@ -111,7 +111,7 @@ internal sealed class LinkQueue(
 
     private Request[] TakeAll()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Request[] all = [.. _requests];
             _requests.Clear();

@@ -39,7 +39,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
     private readonly ConditionalWeakTable<MemberLink, LinkQueue> _queues = [];
 
     /// <summary>For each member, the clock of the newest request with client messages that it has sent.</summary>
-    private readonly ConditionalWeakTable<MemberLink, StrongBox<ulong>> _lastClocks = [];
+    private readonly ConditionalWeakTable<MemberLink, SenderOrder> _senders = [];
     private ImmutableArray<Subscription> _subscriptions = [];
     private int _activeMessages;
     private long _undeliveredMessages;
@@ -142,7 +142,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
         Task<CacheException?[]> remoteSends = Task.WhenAll(
             view.Links.Select(link => SendAsync(link, request, cancellationToken)));
         await Task.WhenAll(remoteSends, NotifySubscribersAsync(request.Items[0]), NotifyClientsAsync(request));
-        if (node.IsClient && view.Links.All(link => link.HasExited))
+        if (node.IsClient && view.Links.All(link => link.RefusesConnections))
         {
             throw new CacheException(CacheFailure.OwnerUnreachable, "No server is reachable.");
         }
@@ -150,7 +150,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
         Broadcaster.MemberFailure[] failures = [.. view.Links.Zip(await remoteSends)
             .Where(sent => sent.Second is not null)
             .Select(sent => new Broadcaster.MemberFailure(sent.First, sent.Second!))];
-        bool isReceived = !node.IsClient || failures.Length < view.Links.Count(link => !link.HasExited);
+        bool isReceived = !node.IsClient || failures.Length < view.Links.Count(link => !link.RefusesConnections);
         if (isReceived) missedBy?.AddRange(failures.Select(failure => failure.Link.Member.Name));
         Broadcaster.ThrowIfAnyFailed(failures);
     }
@@ -192,7 +192,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
         {
             // If the member's process is known to have exited, ping it first. The member may have restarted since, with
             // new subscribers, and sending fails immediately until a ping has found it reachable.
-            if (link.HasExited) await link.ProbeAsync().WaitAsync(cancellationToken);
+            if (link.RefusesConnections) await link.ProbeAsync().WaitAsync(cancellationToken);
             using PeerReply reply = await link.SendAsync(request, timeout, cancellationToken);
             return reply.Results[0].Status is PeerStatus.Busy
                 ? new CacheException(
@@ -203,7 +203,8 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
         }
         catch (PeerException exception)
         {
-            return link.HasExited ? null : FailureMapper.ToException(exception, request.Operation, request.Items[0]);
+            if (link.RefusesConnections) return null;
+            return FailureMapper.ToException(exception, request.Operation, request.Items[0]);
         }
     }
 
@@ -264,12 +265,12 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
         MemberLink? sender = views.Current.FindLink(request.Header.Sender);
         if (sender is null || !node.Clock.IsPlausible(request.Header.Clock)) return DeliverAll();
 
-        StrongBox<ulong> lastClock = _lastClocks.GetValue(sender, static _ => new StrongBox<ulong>());
-        lock (lastClock)
+        SenderOrder order = _senders.GetValue(sender, static _ => new SenderOrder());
+        using (order.Lock.Enter())
         {
-            bool isLate = request.Header.Clock <= lastClock.Value;
+            bool isLate = request.Header.Clock <= order.LastClock;
             if (isLate) return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.NotFound));
-            lastClock.Value = request.Header.Clock;
+            order.LastClock = request.Header.Clock;
             return DeliverAll();
         }
 
@@ -310,6 +311,14 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
 
     private Task NotifySubscribersAsync(PeerItem item) =>
         Task.WhenAll(GetSubscribers(item.Key).Select(async subscription => await subscription.Handler(item.Value)));
+
+    /// <summary>The clock of a member's latest delivered request, and the lock that orders deliveries.</summary>
+    private sealed class SenderOrder
+    {
+        public OrderedLock Lock { get; } = new(LockRank.Service);
+
+        public ulong LastClock { get; set; }
+    }
 
     private sealed class Subscription(PubSubService owner, CacheKey channel, Func<ReadOnlyMemory<byte>, Task> handler)
         : IDisposable

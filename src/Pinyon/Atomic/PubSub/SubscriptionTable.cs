@@ -12,7 +12,7 @@ internal sealed class SubscriptionTable
     /// <summary>The total length of the distinct patterns, which bounds the work for one message.</summary>
     public const int MaxPatternBytes = 64 << 10;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Subscribers);
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _channels = [];
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _patterns = [];
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _shardChannels = [];
@@ -23,7 +23,7 @@ internal sealed class SubscriptionTable
     /// <returns>False if a new pattern would exceed the token's share of <see cref="MaxPatternBytes"/>.</returns>
     public bool TryAdd(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber, ulong tokenId)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Dictionary<CacheKey, IChannelSubscriber[]> names = GetNames(kind);
             IChannelSubscriber[] others = names.GetValueOrDefault(name) ?? [];
@@ -41,7 +41,7 @@ internal sealed class SubscriptionTable
 
     public void Remove(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Dictionary<CacheKey, IChannelSubscriber[]> names = GetNames(kind);
             if (!names.TryGetValue(name, out IChannelSubscriber[]? subscribers)) return;
@@ -70,7 +70,7 @@ internal sealed class SubscriptionTable
     /// <summary>Delivers a message to the matching subscriptions, and returns how many have received it.</summary>
     public int Deliver(in ChannelMessage message)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             int receivers = Deliver(GetNames(message.Kind).GetValueOrDefault(message.Channel) ?? [], message, null);
             if (message.Kind is not SubscriptionKind.Channel) return receivers;
@@ -86,13 +86,13 @@ internal sealed class SubscriptionTable
     /// <summary>Returns the number of distinct channels or patterns that have subscribers.</summary>
     public int Count(SubscriptionKind kind)
     {
-        lock (_lock) return GetNames(kind).Count;
+        using (_lock.Enter()) return GetNames(kind).Count;
     }
 
     /// <summary>Returns the number of subscriptions of one kind that would receive a message on a channel.</summary>
     public int CountSubscribers(SubscriptionKind kind, CacheKey channel)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             return kind is SubscriptionKind.Pattern
                 ? _globs.Where(each => Matches(each.Value.Pattern, channel)).Sum(each => _patterns[each.Key].Length)
@@ -104,7 +104,7 @@ internal sealed class SubscriptionTable
     public CacheKey[] List(SubscriptionKind kind, CacheKey filter)
     {
         CacheKey[] names;
-        lock (_lock) names = [.. GetNames(kind).Keys];
+        using (_lock.Enter()) names = [.. GetNames(kind).Keys];
         var pattern = new KeyPattern(filter.Bytes);
         return Array.FindAll(names, name => filter.IsEmpty || Matches(pattern, name));
     }

@@ -95,6 +95,14 @@ internal sealed class AtomicExecutor(
 
     public void EndClear(ulong id) => runner.TransactionLocks.Resume(id);
 
+    public void AbortTransactionsOf(string member)
+    {
+        foreach ((_, TransactionParticipant participant) in _participants)
+        {
+            if (participant.Coordinator == member) participant.Abort();
+        }
+    }
+
     /// <summary>Aborts the transactions whose coordinators have stopped renewing their leases.</summary>
     public void Tick()
     {
@@ -129,8 +137,8 @@ internal sealed class AtomicExecutor(
         }
 
         if (accepted.Count == 0) return results;
-        TransactionParticipant participant =
-            _participants.GetOrAdd(ticket.Id, _ => new TransactionParticipant(CreateWorkspace(ticket), node));
+        TransactionParticipant participant = _participants.GetOrAdd(
+            ticket.Id, _ => new(CreateWorkspace(ticket), node) { Coordinator = request.SendingMember });
         PeerRequest calls = request with { Items = [.. accepted.Select(index => request.Items[index])] };
         PeerResult[] answers = await participant.CallAsync(calls, ticket, maxReplyBytes);
         for (int i = 0; i < answers.Length; i++) results[accepted[i]] = answers[i];

@@ -12,7 +12,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
     /// <summary>How often leases are renewed. A migration waits about this long for a transaction to abort.</summary>
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromMilliseconds(200);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<(RequestRouter Group, string? Member), Participant> _participants = [];
 
     /// <summary>The members that have not answered a request yet, once for each request.</summary>
@@ -51,7 +51,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
         request.TrackBatchAsync = async (batch, sending) =>
         {
             var called = new Participant(group, batch.Target, CallCount: 0, sentAt);
-            lock (_lock) _awaited.Add(called);
+            using (_lock.Enter()) _awaited.Add(called);
             try
             {
                 await sending;
@@ -59,7 +59,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
             }
             finally
             {
-                lock (_lock) _awaited.Remove(called);
+                using (_lock.Enter()) _awaited.Remove(called);
             }
         };
     }
@@ -75,7 +75,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
         if (GetParticipants().Any(each => each.FirstCalledAt < freshSince)) await RenewAsync();
 
         Participant[] participants;
-        lock (_lock)
+        using (_lock.Enter())
         {
             ThrowIfAborted();
             participants = TakeParticipants();
@@ -107,7 +107,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
         // The member has not accepted the call, so it holds nothing for it.
         if (outcome.CannotRunAtOwner || outcome.NeedsFailover) return;
         if (outcome.Result is { Owner: not null } or { Status: PeerStatus.UpdateRefused }) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             HoldsLocks |= outcome.Result.Status is not (PeerStatus.Locked or PeerStatus.SlotMigrating);
             Participant known = _participants.GetValueOrDefault(called.Key, called);
@@ -118,12 +118,12 @@ internal sealed class TransactionAttempt : IAsyncDisposable
 
     private Participant[] GetParticipants()
     {
-        lock (_lock) return [.. _participants.Values.UnionBy(_awaited, static each => each.Key)];
+        using (_lock.Enter()) return [.. _participants.Values.UnionBy(_awaited, static each => each.Key)];
     }
 
     private Participant[] TakeParticipants()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Participant[] participants = GetParticipants();
             _participants.Clear();

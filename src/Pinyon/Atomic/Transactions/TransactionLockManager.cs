@@ -16,7 +16,7 @@ internal sealed class TransactionLockManager : IKeyGate
 
     private static readonly TimeSpan StopCheckInterval = TimeSpan.FromMilliseconds(50);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<LockRequest, TaskCompletionSource> _waiters = [];
     private readonly TransactionLockTable _table;
     private readonly HybridClock _clock;
@@ -62,7 +62,7 @@ internal sealed class TransactionLockManager : IKeyGate
     /// <summary>Grants no lock to a new holder until <see cref="Resume"/>, or until the timeout has passed.</summary>
     public void Pause(ulong id, TimeSpan timeout)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_pauses.ContainsKey(id)) return;
             _pauses[id] = _time.CreateTimer(_ => Resume(id), state: null, timeout, Timeout.InfiniteTimeSpan);
@@ -73,7 +73,7 @@ internal sealed class TransactionLockManager : IKeyGate
     /// <summary>Ends one <see cref="Pause"/>.</summary>
     public void Resume(ulong id)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_pauses.Remove(id, out ITimer? timer)) timer.Dispose();
             _table.IsPaused = _pauses.Count > 0;
@@ -84,7 +84,7 @@ internal sealed class TransactionLockManager : IKeyGate
     public async ValueTask<LockState> AcquireAsync(LockRequest request, TimeSpan timeout)
     {
         TaskCompletionSource waiter;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _table.Acquire(request);
             if (request.State is not LockState.Waiting) return request.State;
@@ -148,18 +148,18 @@ internal sealed class TransactionLockManager : IKeyGate
     /// <inheritdoc cref="TransactionLockTable.Release(LockHolder)"/>
     public void Release(LockHolder holder)
     {
-        lock (_lock) _table.Release(holder);
+        using (_lock.Enter()) _table.Release(holder);
     }
 
     /// <inheritdoc cref="TransactionLockTable.Release(LockHolder, IReadOnlyCollection{ulong})"/>
     public void Release(LockHolder holder, IReadOnlyCollection<ulong> keys)
     {
-        lock (_lock) _table.Release(holder, keys);
+        using (_lock.Enter()) _table.Release(holder, keys);
     }
 
     private void Cancel(LockRequest request)
     {
-        lock (_lock) _table.Cancel(request);
+        using (_lock.Enter()) _table.Cancel(request);
     }
 
     private bool HasReadBlocker(ulong keyHash) =>

@@ -11,11 +11,14 @@ namespace Pinyon.Transactions;
 [SuppressMessage("Design", "CA1001", Justification = "The fields have no timers or wait handles to dispose.")]
 internal sealed class TransactionParticipant(TransactionWorkspace workspace, NodeContext node)
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly ParticipantStateMachine _machine = new(node.Time.Now);
     private readonly CancellationTokenSource _abort = new();
     private readonly SemaphoreSlim _turn = new(initialCount: 1);
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The member that coordinates the transaction, or null if that is a client or this node.</summary>
+    public string? Coordinator { get; init; }
 
     /// <summary>Runs calls whose keys this node has just been found to own.</summary>
     public async ValueTask<PeerResult[]> CallAsync(PeerRequest request, TransactionTicket ticket, long maxReplyBytes)
@@ -127,7 +130,7 @@ internal sealed class TransactionParticipant(TransactionWorkspace workspace, Nod
     {
         T answer;
         ParticipantState? entered;
-        lock (_lock)
+        using (_lock.Enter())
         {
             ParticipantState previous = _machine.State;
             answer = raiseEvent(node.Time.Now);

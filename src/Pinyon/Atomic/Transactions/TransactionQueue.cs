@@ -35,7 +35,7 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
 
     private const int MaxRetainedKeys = 4_096;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     /// <summary>For the hash of each key in use: its latest transaction, and the number of its transactions.</summary>
     private readonly Dictionary<ulong, (QueuedTransaction? Last, int Count)> _keys = [];
@@ -71,7 +71,7 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
     public void Leave(QueuedTransaction leader)
     {
         List<QueuedTransaction> woken;
-        lock (_lock)
+        using (_lock.Enter())
         {
             List<QueuedTransaction> ready = [];
             foreach (QueuedTransaction ended in leader.Batch)
@@ -96,7 +96,7 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
     public void Split(QueuedTransaction leader)
     {
         List<QueuedTransaction> woken;
-        lock (_lock)
+        using (_lock.Enter())
         {
             List<QueuedTransaction> others = [.. leader.Batch.Skip(1)];
             leader.Batch = [leader];
@@ -163,7 +163,7 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
 
     private bool TryAdd(QueuedTransaction added)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (ulong hash in added.KeyHashes)
             {

@@ -18,7 +18,7 @@ internal abstract class TransactionWorkspace(
     private static readonly TimeSpan LockTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Protects <see cref="HasLostSlot"/> from changes of <see cref="_stamps"/>.</summary>
-    private readonly Lock _keysLock = new();
+    private readonly OrderedLock _keysLock = new();
 
     /// <summary>The keys in use, each with the change stamp that the first procedure on it has seen.</summary>
     private readonly Dictionary<CacheKey, ulong?> _stamps = [];
@@ -110,7 +110,7 @@ internal abstract class TransactionWorkspace(
     /// <summary>Returns whether this node has stopped serving one of the transaction's keys.</summary>
     public bool HasLostSlot()
     {
-        lock (_keysLock)
+        using (_keysLock.Enter())
         {
             ClusterView view = views.Current;
             if (view != _checkedView && !Keys.All(key => view.IsServing(key.Slot))) return true;
@@ -142,7 +142,7 @@ internal abstract class TransactionWorkspace(
 
     protected void RecordStamps(CacheKey[] keys, ulong[] stamps)
     {
-        lock (_keysLock)
+        using (_keysLock.Enter())
         {
             foreach ((CacheKey key, ulong stamp) in keys.Zip(stamps)) _stamps[key] = stamp;
         }
@@ -171,7 +171,7 @@ internal abstract class TransactionWorkspace(
     private void AddKeys(CacheKey[] keys)
     {
         if (!TryReserveHeap(GetHeapBytes(keys))) throw new WriteBufferFullException();
-        lock (_keysLock)
+        using (_keysLock.Enter())
         {
             foreach (CacheKey key in keys) _stamps.Add(key, null);
             if (_checkedView?.IsServingAll(keys) is false) _checkedView = null;

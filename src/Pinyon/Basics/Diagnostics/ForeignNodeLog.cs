@@ -23,7 +23,7 @@ internal sealed class ForeignNodeLog(ILogger logger, TimeProvider time)
 
     private readonly NonThrowingLogger _logger = new(logger);
     private readonly HashSet<string> _logged = new(StringComparer.Ordinal);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private long _clearedAt = time.GetTimestamp();
     private long _count;
     private Contact? _foreign;
@@ -62,7 +62,7 @@ internal sealed class ForeignNodeLog(ILogger logger, TimeProvider time)
     {
         Interlocked.Increment(ref _count);
         if (isMemberExpected) Volatile.Write(ref latest, new Contact(description, time.GetTimestamp()));
-        lock (_lock) return TryMarkLoggedLocked(description);
+        using (_lock.Enter()) return TryMarkLoggedLocked(description);
     }
 
     private string? DescribeIfRecent(Contact? contact) =>

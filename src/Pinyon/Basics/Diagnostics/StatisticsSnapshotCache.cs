@@ -16,7 +16,7 @@ internal sealed class StatisticsSnapshotCache(INodeStatisticsSource node, TimePr
 {
     private static readonly TimeSpan MaxSnapshotAge = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Statistics);
     private readonly HashSet<string> _collectedInstruments = new(StringComparer.Ordinal);
     private INodeStatisticsSource? _node = node;
     private StatisticsSnapshot? _snapshot;
@@ -28,7 +28,7 @@ internal sealed class StatisticsSnapshotCache(INodeStatisticsSource node, TimePr
     /// </summary>
     public StatisticsSnapshot? GetSnapshot(string instrument)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_node is null) return null;
             bool isNewScrape = !_collectedInstruments.Add(instrument) || time.GetElapsedTime(_readAt) > MaxSnapshotAge;
@@ -46,7 +46,7 @@ internal sealed class StatisticsSnapshotCache(INodeStatisticsSource node, TimePr
     /// </summary>
     public void Dispose()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _node = null;
             _snapshot = null;

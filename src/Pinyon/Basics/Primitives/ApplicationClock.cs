@@ -17,7 +17,7 @@ internal sealed class ApplicationClock : TimeProvider
     private readonly TimeProvider _application;
     private readonly TimeProvider _system;
     private readonly MonotonicTime _uptime;
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private long _date;
     private long _systemDate;
     private long _lastUptime;
@@ -56,7 +56,7 @@ internal sealed class ApplicationClock : TimeProvider
 
     private void Advance()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             // Read the date again under the lock. An older reading would look like a backward movement.
             long date = ReadDate(_application);

@@ -15,7 +15,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
     private static readonly TimeSpan MaxBurst = TimeSpan.FromMilliseconds(100);
 
     private readonly long _start = time.GetTimestamp();
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private TimeSpan _nextFreeAt;
 
     /// <summary>The longest time for which a sender has been told to wait.</summary>
@@ -28,7 +28,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
     public Task ThrottleAsync(long bytes, CancellationToken cancellationToken)
     {
         if (bytesPerSecond == 0) return Task.CompletedTask;
-        lock (_lock)
+        using (_lock.Enter())
         {
             TimeSpan now = time.GetElapsedTime(_start);
             if (_nextFreeAt < now - MaxBurst) _nextFreeAt = now - MaxBurst;

@@ -48,7 +48,7 @@ internal sealed class MemoryBudget
     private readonly HashSet<Action> _listeners = [];
     private readonly List<MemoryBudget> _parts = [];
     private readonly MemoryBudget? _parent;
-    private readonly Lock _lock;
+    private readonly OrderedLock _lock;
     private readonly TimeProvider _time;
     private ConcurrentDictionary<ulong, FairShare>? _shares;
     private long _usedBytes;
@@ -68,7 +68,7 @@ internal sealed class MemoryBudget
         GuaranteedBytes = parent is null ? maxBytes : Math.Min(maxBytes, (long)(parent.MaxBytes * share));
         _time = time ?? TimeProvider.System;
         _parent = parent;
-        _lock = parent?._lock ?? new Lock();
+        _lock = parent?._lock ?? new OrderedLock(LockRank.MemoryBudget);
         parent?.AddPart(this);
     }
 
@@ -91,7 +91,7 @@ internal sealed class MemoryBudget
     {
         get
         {
-            lock (_lock) return GetLimitLocked() - UsedBytes;
+            using (_lock.Enter()) return GetLimitLocked() - UsedBytes;
         }
     }
 
@@ -105,7 +105,7 @@ internal sealed class MemoryBudget
     {
         get
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 return new BudgetStatistics
                 {
@@ -129,7 +129,7 @@ internal sealed class MemoryBudget
     public bool TryReserve(long bytes, long replacedBytes = 0)
     {
         if (TryAdd(bytes, GuaranteedBytes)) return true;
-        lock (_lock) return TryReserveUpTo(bytes, GetLimitLocked() + replacedBytes);
+        using (_lock.Enter()) return TryReserveUpTo(bytes, GetLimitLocked() + replacedBytes);
     }
 
     /// <summary>Reserves bytes if the total stays within <paramref name="limit"/>, even as an overdraft.</summary>
@@ -155,7 +155,7 @@ internal sealed class MemoryBudget
         Invariant.Assert(bytes >= 0 && usedBytes >= 0, "only reserved memory is released");
         bool wasBorrowed = usedBytes + bytes > GuaranteedBytes;
         if (!wasBorrowed && _waiters.Count + _listeners.Count == 0) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             WakeLocked();
             if (wasBorrowed) _parent?._parts.ForEach(static part => part.WakeLocked());
@@ -165,14 +165,17 @@ internal sealed class MemoryBudget
     /// <summary>Calls <paramref name="listener"/> once, when more memory may be free. It must only signal.</summary>
     public void NotifyOnRelease(Action listener)
     {
-        lock (_lock) _listeners.Add(listener);
+        using (_lock.Enter()) _listeners.Add(listener);
     }
 
     /// <summary>Returns a reservation, or null if <see cref="ReserveAsync"/> would have to wait for it.</summary>
     public BudgetReservation? ReserveNow(long bytes)
     {
         if (bytes <= MaxUncountedBytes) return BudgetReservation.None;
-        lock (_lock) return _waiters.Count == 0 && TryAdmitLocked(bytes) ? new BudgetReservation(this, bytes) : null;
+        using (_lock.Enter())
+        {
+            return _waiters.Count == 0 && TryAdmitLocked(bytes) ? new BudgetReservation(this, bytes) : null;
+        }
     }
 
     /// <summary>Returns a reservation when it fits, or null after the timeout. A negative timeout is endless.</summary>
@@ -202,7 +205,7 @@ internal sealed class MemoryBudget
 
     internal void AddStalled(BudgetReservation reservation)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (reservation.StalledNode.List is not null) _stalled.Remove(reservation.StalledNode);
             reservation.StalledSince = _time.GetTimestamp();
@@ -212,7 +215,7 @@ internal sealed class MemoryBudget
 
     internal void RemoveStalled(BudgetReservation reservation)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (reservation.StalledNode.List is not null) _stalled.Remove(reservation.StalledNode);
         }
@@ -225,7 +228,7 @@ internal sealed class MemoryBudget
     private void AbortStalled()
     {
         List<BudgetReservation> toAbort = [];
-        lock (_lock)
+        using (_lock.Enter())
         {
             while (toAbort.Count < _waiters.Count && _stalled.First?.Value is { } oldest
                 && _time.GetElapsedTime(oldest.StalledSince) >= StallTimeout)
@@ -246,7 +249,7 @@ internal sealed class MemoryBudget
 
     private void AddPart(MemoryBudget part)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _parts.Add(part);
             Invariant.Assert(_parent is null, "a part of a budget has no parts");
@@ -288,7 +291,7 @@ internal sealed class MemoryBudget
     /// <summary>Queues a waiter. Returns the timer for its timeout, or null if its wait has already ended.</summary>
     private ITimer? Enqueue(LinkedListNode<Waiter> waiter, TimeSpan timeout)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             // Either a concurrent Release sees the waiter, or WakeLocked sees the released bytes.
             _waiters.AddLast(waiter);
@@ -307,7 +310,7 @@ internal sealed class MemoryBudget
 
     private void GiveUp(LinkedListNode<Waiter> waiter, Outcome outcome)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (waiter.List is null) return;
             _waiters.Remove(waiter);

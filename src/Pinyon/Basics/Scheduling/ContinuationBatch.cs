@@ -12,7 +12,7 @@ internal sealed class ContinuationBatch(IoThread ioThread) : IThreadPoolWorkItem
     [ThreadStatic]
     private static ContinuationBatch? _current;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Queue<IThreadPoolWorkItem> _items = [];
     private volatile bool _isClosed;
     private long? _startedAt;
@@ -29,7 +29,7 @@ internal sealed class ContinuationBatch(IoThread ioThread) : IThreadPoolWorkItem
     /// <summary>Adds an item, or returns false if the batch has ended.</summary>
     public bool TryAdd(IThreadPoolWorkItem item)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_isClosed) _items.Enqueue(item);
             return !_isClosed;
@@ -77,7 +77,7 @@ internal sealed class ContinuationBatch(IoThread ioThread) : IThreadPoolWorkItem
 
     private IThreadPoolWorkItem? TakeNext()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isClosed = !_items.TryDequeue(out IThreadPoolWorkItem? item);
             return item;

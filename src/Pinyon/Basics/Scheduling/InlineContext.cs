@@ -1,9 +1,13 @@
 namespace Pinyon.Scheduling;
 
 /// <summary>
-/// A synchronization context that continues on the thread that completes the awaited operation, which is usually an
-/// <see cref="IoThread"/>. Brief code that handles a member's reply then does not wake the thread pool.
+/// A synchronization context for brief code that handles a member's reply. That code continues on the thread that
+/// receives the reply, which is usually an <see cref="IoThread"/>, and so does not wake the thread pool.
 /// </summary>
+/// <remarks>
+/// Everything that a send calls sees this context too, and may yield in order to leave a lock. Therefore only
+/// <see cref="Continue"/> runs a caller on the current stack, and <see cref="Post"/> never does.
+/// </remarks>
 internal sealed class InlineContext : PinyonContext
 {
     private static readonly InlineContext Instance = new();
@@ -20,5 +24,17 @@ internal sealed class InlineContext : PinyonContext
         if (Current == Instance) SetSynchronizationContext(null);
     }
 
-    public override void Post(SendOrPostCallback d, object? state) => d(state);
+    /// <summary>Runs a caller whose reply has arrived. The current thread must hold no lock.</summary>
+    public static void Continue(IThreadPoolWorkItem caller)
+    {
+        LockOrder.AssertNoneHeld();
+        caller.Execute();
+    }
+
+    /// <summary>Queues a callback on the current I/O thread, or else on the thread pool.</summary>
+    public override void Post(SendOrPostCallback d, object? state)
+    {
+        if (Current is IoThread thread) thread.Post(d, state);
+        else base.Post(d, state);
+    }
 }

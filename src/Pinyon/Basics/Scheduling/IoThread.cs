@@ -15,7 +15,7 @@ namespace Pinyon.Scheduling;
 /// </remarks>
 internal sealed class IoThread : PinyonContext
 {
-    private const long NotRunning = 0;
+    private const long NotRunning = StallWatchdog.Idle;
 
     private readonly ConcurrentQueue<(SendOrPostCallback Callback, object? State)> _posted = new();
     private readonly WriteCoalescer _coalescer = new();
@@ -39,8 +39,11 @@ internal sealed class IoThread : PinyonContext
     /// <summary>Whether the caller is one of several ready connections that this thread is running.</summary>
     public bool IsRunningSeveral => _readyCount > 1 && Current == this;
 
+    /// <summary>The timestamp at which the current turn began, or 0 while the thread waits for its sockets.</summary>
+    public long TurnStartedAt => Volatile.Read(ref _turnStartedAt);
+
     /// <summary>How long the thread has not looked at its sockets, or zero while it waits for them.</summary>
-    public TimeSpan TurnDuration => Volatile.Read(ref _turnStartedAt) is not NotRunning and var startedAt
+    public TimeSpan TurnDuration => TurnStartedAt is not NotRunning and var startedAt
         ? TimeProvider.System.GetElapsedTime(startedAt)
         : TimeSpan.Zero;
 
@@ -55,10 +58,14 @@ internal sealed class IoThread : PinyonContext
         return Task.Yield();
     }
 
-    /// <summary>Resumes a waiting caller on its context, or else on the thread pool, but never on this stack.</summary>
+    /// <summary>
+    /// Resumes a caller that waits for a reply: on its context, or else on the thread pool. Only a caller with an
+    /// <see cref="InlineContext"/> continues on this stack.
+    /// </summary>
     public static void Resume(IThreadPoolWorkItem caller, SynchronizationContext? context)
     {
-        if (context is not null) context.Post(static state => ((IThreadPoolWorkItem)state!).Execute(), caller);
+        if (context is InlineContext) InlineContext.Continue(caller);
+        else if (context is not null) context.Post(static state => ((IThreadPoolWorkItem)state!).Execute(), caller);
         else if (Current is IoThread thread) thread.ResumeOnThreadPool(caller);
         else ThreadPool.UnsafeQueueUserWorkItem(caller, preferLocal: false);
     }

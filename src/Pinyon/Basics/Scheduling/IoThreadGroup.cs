@@ -33,6 +33,8 @@ internal sealed class IoThreadGroup
 
     public string Name { get; }
 
+    public IReadOnlyList<IoThread> Threads => _threads;
+
     /// <summary>The longest time for which one of the threads has not looked at its sockets.</summary>
     public TimeSpan LongestTurn => _threads.Max(static thread => thread.TurnDuration);
 

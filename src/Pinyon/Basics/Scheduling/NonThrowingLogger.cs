@@ -35,6 +35,7 @@ internal sealed class NonThrowingLogger(ILogger logger) : ILogger
         Exception? exception,
         Func<TState, Exception?, string> formatter)
     {
+        LockOrder.AssertNoneHeld();
         if (SynchronizationContext.Current is not IoThread)
         {
             Write();

@@ -8,7 +8,7 @@ namespace Pinyon.Scheduling;
 [SuppressMessage("Design", "CA1001", Justification = "A poller lives as long as the process.")]
 internal sealed class SelectPoller : ISocketPoller
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<Socket, (ISocketListener Listener, SocketEvents Watched)> _sockets = [];
     private readonly List<Socket> _readable = [];
     private readonly List<Socket> _writable = [];
@@ -26,13 +26,13 @@ internal sealed class SelectPoller : ISocketPoller
 
     public void Add(Socket socket, ISocketListener listener)
     {
-        lock (_lock) _sockets[socket] = (listener, SocketEvents.None);
+        using (_lock.Enter()) _sockets[socket] = (listener, SocketEvents.None);
         Watch(socket, SocketEvents.Readable);
     }
 
     public void Remove(Socket socket)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_sockets.Remove(socket) && _isWaiting) Wake();
         }
@@ -40,7 +40,7 @@ internal sealed class SelectPoller : ISocketPoller
 
     public void Watch(Socket socket, SocketEvents events)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_sockets.TryGetValue(socket, out var entry)) return;
             _sockets[socket] = entry with { Watched = entry.Watched | events };
@@ -61,7 +61,7 @@ internal sealed class SelectPoller : ISocketPoller
             CollectWatched();
         }
 
-        lock (_lock) _isWaiting = false;
+        using (_lock.Enter()) _isWaiting = false;
         if (_readable.Remove(_wakeSocket)) _wakeSocket.Receive(stackalloc byte[1], SocketFlags.None, out _);
         return _readable.Count + _writable.Count;
     }
@@ -79,7 +79,7 @@ internal sealed class SelectPoller : ISocketPoller
         _readable.Clear();
         _writable.Clear();
         _readable.Add(_wakeSocket);
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isWaiting = true;
             foreach ((Socket socket, (_, SocketEvents watched)) in _sockets)
@@ -93,7 +93,7 @@ internal sealed class SelectPoller : ISocketPoller
     private void Notify(Socket socket, SocketEvents events)
     {
         (ISocketListener Listener, SocketEvents Watched) entry;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_sockets.TryGetValue(socket, out entry)) return;
             _sockets[socket] = entry with { Watched = entry.Watched & ~events };

@@ -13,7 +13,7 @@ internal sealed class SpareThread : IDisposable
     /// <summary>The maximum number of threads by which the thread pool's minimum is raised.</summary>
     public const int MaxSpareThreads = 512;
 
-    private static readonly Lock AdjustmentLock = new();
+    private static readonly OrderedLock AdjustmentLock = new();
     private static int _blocked;
     private static int _applicationMinimum;
     private static int _lastSetMinimum;
@@ -24,7 +24,7 @@ internal sealed class SpareThread : IDisposable
 
     private static void Adjust(int delta)
     {
-        lock (AdjustmentLock)
+        using (AdjustmentLock.Enter())
         {
             ThreadPool.GetMinThreads(out int minimum, out int completionPorts);
             if (minimum != _lastSetMinimum) _applicationMinimum = minimum;

@@ -38,10 +38,10 @@ internal sealed class Ticker : ITimer
     /// Starts invoking <paramref name="tick"/>, with a delay of <paramref name="interval"/> between two callbacks.
     /// Disposing the result stops the ticks and waits for a running callback to return.
     /// </summary>
-    public static IAsyncDisposable Start(TimeProvider time, TimeSpan interval, Action tick)
+    public static IAsyncDisposable Start(TimeProvider time, string threadName, TimeSpan interval, Action tick)
     {
         if (time != TimeProvider.System) return time.CreateTimer(_ => tick(), state: null, interval, interval);
-        var ticker = new Ticker("pinyon maintenance", tick);
+        var ticker = new Ticker(threadName, tick);
         ticker.Change(interval, interval);
         return ticker;
     }

@@ -13,7 +13,7 @@ namespace Pinyon.Analysis;
 /// </remarks>
 internal sealed class GroupAnalyzer(string group, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     // Keeps equal keys of different groups apart in the history.
     private readonly ulong _salt = StableHash.OfName(group);
@@ -82,7 +82,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     public void RecordFailedRead(ReadOnlySpan<byte> key)
     {
         if (!_misses.Selects(_missCount.Increment())) return;
-        lock (_lock) AddLocked(Current.Table.GetRow(key), Tally.FailedReads, _misses.TakeWeight());
+        using (_lock.Enter()) AddLocked(Current.Table.GetRow(key), Tally.FailedReads, _misses.TakeWeight());
     }
 
     /// <summary>Remembers why a key was removed. Takes no lock.</summary>
@@ -100,7 +100,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     {
         if (!_loads.Selects(_loadCount.Increment())) return;
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             long weight = _loads.TakeWeight();
             PatternRow row = Current.Table.GetRow(key);
@@ -117,12 +117,12 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         if (!_requests.Selects(_requestCount.Increment())) return;
 
         TimeSpan duration = deadline.Elapsed;
-        lock (_lock) Current.RequestDurations.Add(duration, _requests.TakeWeight());
+        using (_lock.Enter()) Current.RequestDurations.Add(duration, _requests.TakeWeight());
     }
 
     public void RecordAudit(ReadOnlySpan<byte> key, bool isStale)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             PatternRow row = Current.Table.GetRow(key);
             AddLocked(row, Tally.Audits, 1);
@@ -136,14 +136,14 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     /// <summary>Returns the counters since the start, for each configured pattern and for all other keys.</summary>
     public PatternRow[] GetTotals()
     {
-        lock (_lock) return Copy(_totals.Values);
+        using (_lock.Enter()) return Copy(_totals.Values);
     }
 
     /// <summary>Returns one snapshot for each of the last two minutes that had requests.</summary>
     /// <param name="isMissing">Returns whether this node's store lacks a key now.</param>
     public GroupSnapshot[] GetSnapshots(Func<ReadOnlySpan<byte>, bool> isMissing)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             AdvanceLocked();
             return [.. new[] { _current, _previous }.OfType<Minute>().Select(minute => new GroupSnapshot
@@ -163,7 +163,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     /// <summary>Runs the periodic maintenance. Call it every 100 ms.</summary>
     public void Tick()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (Sampler sampler in (ReadOnlySpan<Sampler>)[_hits, _misses, _loads, _requests]) sampler.Tick();
             _current?.Table.TrimIfFull();
@@ -217,7 +217,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
 
     private long CountHit(ReadOnlySpan<byte> key)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             long weight = _hits.TakeWeight();
             AddLocked(Current.Table.GetRow(key), Tally.Hits, weight);
@@ -235,7 +235,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         Removal removal = recent ?? (isTracked ? history.TrackedKeys.Find(hash) : null) ?? default;
         Removal? takeover = removal == default && slot is { } owned ? Takeovers.Find(owned) : null;
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             long weight = _misses.TakeWeight();
             PatternRow row = Current.Table.GetRow(key.Bytes);

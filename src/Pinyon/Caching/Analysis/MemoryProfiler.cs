@@ -32,7 +32,7 @@ internal sealed class MemoryProfiler(
     /// <summary>An entry is large if it has this many times the average size.</summary>
     private const int LargeFactor = 8;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.StoreReader);
     private Scan? _running;
     private Scan? _finished;
 
@@ -43,7 +43,7 @@ internal sealed class MemoryProfiler(
     /// <summary>Returns the best result so far, or null for an empty store. Starts a scan if one is due.</summary>
     public GroupSnapshot? GetSnapshot()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             StoreStatistics now = store.Statistics;
             if (now.Entries == 0) return null;
@@ -60,7 +60,7 @@ internal sealed class MemoryProfiler(
     /// <summary>Ends the running scan. Call it before the store is disposed.</summary>
     public void Stop()
     {
-        lock (_lock) _running = null;
+        using (_lock.Enter()) _running = null;
     }
 
     private void StartLocked(Scan scan)
@@ -82,7 +82,7 @@ internal sealed class MemoryProfiler(
     // Returns false when the scan has ended, or another scan has replaced it.
     private bool Advance(Scan scan)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (scan != _running) return false;
 

@@ -23,7 +23,7 @@ internal sealed class EntryEditor(
     /// Lets one large value at a time be copied on the heap or beyond the store's limit for transfers. One value per
     /// thread would not fit.
     /// </summary>
-    private static readonly Lock LargeBufferLock = new();
+    private static readonly OrderedLock LargeBufferLock = new(LockRank.LargeCopy);
 
     /// <summary>Returns whether this process has been paused since the running write was admitted.</summary>
     public Func<bool> WasPaused { private get; set; } = static () => false;
@@ -205,7 +205,7 @@ internal sealed class EntryEditor(
         var sourceChanged = new WriteResult(WriteStatus.ConditionFailed, 0);
         if (length > maxBufferLength) return reader.Peek(source).VisibleVersion != oldVersion ? sourceChanged : result;
 
-        using Lock.Scope scope = length > MaxOrdinaryCopyLength ? LargeBufferLock.EnterScope() : default;
+        using Lock.Scope scope = length > MaxOrdinaryCopyLength ? LargeBufferLock.Enter() : default;
         byte[] buffer = isLarge ? ByteArrays.Allocate(length) : BytePool.Shared.Rent(length);
         try
         {
@@ -242,7 +242,7 @@ internal sealed class EntryEditor(
 
         // A collection can be too large for a buffer, so its copy must not depend on other transfers.
         bool ignoresQuota = attributes.Type is not EntryType.String && length > MaxOrdinaryCopyLength;
-        using Lock.Scope scope = ignoresQuota ? LargeBufferLock.EnterScope() : default;
+        using Lock.Scope scope = ignoresQuota ? LargeBufferLock.Enter() : default;
         UncommittedEntry? copy = largeValues.TryCopyPatched(
             source, target, oldVersion, prefixBytes, length, spareBytes, ranges, ignoresQuota);
         if (copy is null) return new WriteResult(WriteStatus.TooLarge, 0);

@@ -101,7 +101,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         long now = KeyLocks.GetTime(key.Hash);
         entry = default;
-        lock (KeyLocks.GetLock(key.Hash))
+        using (KeyLocks.GetLock(key.Hash).Enter())
         {
             if (!store.TryPin(key.StoreKey, now, out pin)) return GetLength(key) == 0;
         }
@@ -254,7 +254,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
     private ReadStatus ReadUnderLock(in KeySpan key, long now, ref EntryBuffer buffer)
     {
-        lock (KeyLocks.GetLock(key.Hash)) return store.Read(key.StoreKey, now, ref buffer);
+        using (KeyLocks.GetLock(key.Hash).Enter()) return store.Read(key.StoreKey, now, ref buffer);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

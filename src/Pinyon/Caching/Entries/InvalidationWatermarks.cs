@@ -40,7 +40,7 @@ internal sealed class InvalidationWatermarks
     /// <summary>The upper limit for the table's size, because members send the whole table when they connect.</summary>
     private const long MaxBytesLimit = 64 << 20;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly SlotWatermarks _slots = new();
     private SlotSet _slotsRaisedDuringSweep = SlotSet.Empty;
     private readonly ConcurrentDictionary<ulong, ulong> _tags = new();
@@ -158,7 +158,7 @@ internal sealed class InvalidationWatermarks
     /// <summary>Invalidates all entries of the group whose version is at most <paramref name="version"/>.</summary>
     public void RaiseGroup(ulong version)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _group = Math.Max(_group, version);
             RaiseHighestLocked(version);
@@ -172,7 +172,7 @@ internal sealed class InvalidationWatermarks
     public void RaiseSlots(SlotSet slots, ulong version)
     {
         if (slots.IsEmpty) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _slots.Raise(slots, version);
             _slotsRaisedDuringSweep |= slots;
@@ -192,7 +192,7 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public void RaiseTag(ReadOnlySpan<byte> tag, ulong version, ReadOnlySpan<ulong> furtherTagHashes = default)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             RaiseTagLocked(StableHash.Of(tag), version);
             foreach (ulong hash in furtherTagHashes) RaiseTagLocked(hash, version);
@@ -202,7 +202,7 @@ internal sealed class InvalidationWatermarks
     /// <summary>Hides the entries of a prepared removal whose version is at most <paramref name="version"/>.</summary>
     public void RaisePrepared(PreparedRemoval removal, ulong version)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             removal.Watermark = version;
             RaiseHighestLocked(version);
@@ -215,7 +215,7 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public void RaisePrefix(ReadOnlySpan<byte> prefix, ulong version)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _prefixes.Raise(prefix, version);
             OnTableChangedLocked(version);
@@ -231,7 +231,7 @@ internal sealed class InvalidationWatermarks
     /// <param name="tags">The other member's tag watermarks, as pairs of tag hash and version.</param>
     public void Raise(ulong group, ulong otherTags, IEnumerable<KeyValuePair<ulong, ulong>> tags)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (otherTags > _otherTags) _lowestRecent = Math.Min(_lowestRecent, otherTags);
             Volatile.Write(ref _otherTags, Math.Max(_otherTags, otherTags));
@@ -251,7 +251,7 @@ internal sealed class InvalidationWatermarks
     /// <inheritdoc cref="Raise"/>
     public bool IsBehind(ulong group, ulong otherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> tags)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             return group > _group
                 || otherTags > _otherTags
@@ -269,7 +269,7 @@ internal sealed class InvalidationWatermarks
     /// <returns>The <see cref="RaiseCount"/> up to which the sweep removes all invalidated entries.</returns>
     public long BeginSweep()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _slotsRaisedDuringSweep = SlotSet.Empty;
             return _raiseCount;
@@ -283,7 +283,7 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public void EndSweep()
     {
-        lock (_lock) _slots.Reset(except: _slotsRaisedDuringSweep);
+        using (_lock.Enter()) _slots.Reset(except: _slotsRaisedDuringSweep);
     }
 
     /// <summary>
@@ -296,7 +296,7 @@ internal sealed class InvalidationWatermarks
     /// <returns>The argument for <see cref="Forget"/>, which is valid until the next call.</returns>
     public ForgottenWatermarks BeginForgetting(ulong version, HybridClock clock)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _lowestRecent = ulong.MaxValue;
             return new ForgottenWatermarks(version, _raiseCount, clock.Next());
@@ -310,7 +310,7 @@ internal sealed class InvalidationWatermarks
     public void Forget(ForgottenWatermarks selected)
     {
         Forgetting?.Invoke(this, EventArgs.Empty);
-        lock (_lock)
+        using (_lock.Enter())
         {
             ulong limit = Math.Min(selected.Version, _lowestRecent - 1);
             KeyValuePair<ulong, ulong>[] tags = [.. _tags.Where(tag => tag.Value <= limit)];

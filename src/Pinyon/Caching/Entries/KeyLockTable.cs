@@ -26,9 +26,6 @@ internal sealed class KeyLockTable(MonotonicTime time)
     //
     // Shared threads wait for stripes, so only brief work may hold one. A long section runs on a worker under the
     // locks of its own keys, and takes a stripe only to write (see WorkerKeyScope).
-    //
-    // Lock order: key locks, then those of replication streams or invalidation watermarks, then the store's locks.
-    // A stream that overflows also takes the lock of the SlotCoordinator.
 
     /// <summary>The mask that covers every key.</summary>
     public const ulong AllStripes = ulong.MaxValue;
@@ -42,7 +39,9 @@ internal sealed class KeyLockTable(MonotonicTime time)
     [ThreadStatic]
     private static long _workerTime;
 
-    private readonly Lock[] _locks = [.. Enumerable.Range(0, StripeCount).Select(_ => new Lock())];
+    private readonly OrderedLock[] _locks =
+        [.. Enumerable.Range(0, StripeCount).Select(_ => new OrderedLock(LockRank.Key))];
+
     private readonly (int Sequence, long StartTime)[] _states = new (int, long)[StripeCount * Stride];
 
     /// <summary>The number of atomic sections on workers. At zero, reads skip a thread-static lookup.</summary>
@@ -52,7 +51,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
     public static ulong MaskOf(in CacheKey key) => 1UL << GetStripe(key.Hash);
 
     /// <summary>Returns the lock of a key's stripe, whose index is the low bits of the key's hash.</summary>
-    public Lock GetLock(ulong keyHash) => _locks[GetStripe(keyHash)];
+    public OrderedLock GetLock(ulong keyHash) => _locks[GetStripe(keyHash)];
 
     /// <summary>Asserts that the current thread holds a key's lock.</summary>
     public void AssertHeld(ulong keyHash) =>
@@ -112,7 +111,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// <summary>Waits for the writes and atomic sections that hold a stripe now.</summary>
     public void Drain()
     {
-        foreach (Lock stripe in _locks) stripe.EnterScope().Dispose();
+        foreach (OrderedLock stripe in _locks) stripe.Enter().Dispose();
     }
 
     /// <summary>Begins a read without a lock. Returns false if an atomic section holds the key's stripe.</summary>

@@ -9,7 +9,7 @@ namespace Pinyon.Entries;
 /// <param name="capacity">The maximum number of stamps. Beyond it, the oldest stamp is forgotten.</param>
 internal sealed class MissingKeyStamps(int capacity)
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Queue<KeyValuePair<ulong, ulong>> _order = new();
 
     /// <summary>The stamps by key hash. Null until a key is watched, so that writes skip the lookup.</summary>
@@ -18,7 +18,7 @@ internal sealed class MissingKeyStamps(int capacity)
     /// <summary>Returns a key's stamp, and makes it <paramref name="newStamp"/> if the key has none.</summary>
     public ulong GetOrAdd(ulong keyHash, ulong newStamp)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             ConcurrentDictionary<ulong, ulong> stamps = _stamps ??= new();
             if (!stamps.TryAdd(keyHash, newStamp)) return stamps[keyHash];

@@ -10,7 +10,7 @@ namespace Pinyon.Entries;
 /// </summary>
 internal sealed class PreparedRemovals
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private volatile PreparedRemoval[] _removals = [];
     private bool _isWatched;
 
@@ -47,7 +47,7 @@ internal sealed class PreparedRemovals
     /// <returns>True if the caller must watch the removals until <see cref="ContinuesWatch"/> returns false.</returns>
     public bool Add(PreparedRemoval removal)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Find(removal.Id) is null) _removals = [.. _removals, removal];
             return !Interlocked.Exchange(ref _isWatched, true);
@@ -60,7 +60,7 @@ internal sealed class PreparedRemovals
     public void Complete(ulong id, BackgroundTasks tasks)
     {
         if (IsEmpty) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Find(id) is not { } removal) return;
 
@@ -82,14 +82,17 @@ internal sealed class PreparedRemovals
             if (wait <= TimeSpan.Zero || !isAwaited(removal)) continue;
 
             Task ended;
-            lock (_lock) ended = _removals.Contains(removal) ? (removal.Waiters ??= new()).Task : Task.CompletedTask;
+            using (_lock.Enter())
+            {
+                ended = _removals.Contains(removal) ? (removal.Waiters ??= new()).Task : Task.CompletedTask;
+            }
             await ended.CompletesWithinAsync(wait, node.TimeProvider, token);
         }
     }
 
     public bool ContinuesWatch()
     {
-        lock (_lock) return _isWatched = !IsEmpty;
+        using (_lock.Enter()) return _isWatched = !IsEmpty;
     }
 }
 

@@ -53,7 +53,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private readonly Func<GroupOptions, LocalGroup> _createGroup;
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Groups);
     private readonly GroupDirectory _directory = new();
     private readonly SharedGroupDetector _sharing;
     private readonly TrackingGroupTable _tracking;
@@ -182,19 +182,19 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     public bool IsKnown(string name)
     {
         if (_groups.ContainsKey(name)) return true;
-        lock (_lock) return _directory.Contains(name);
+        using (_lock.Enter()) return _directory.Contains(name);
     }
 
     /// <summary>Returns whether a client declares a group, or has left entries in it.</summary>
     public bool IsForClients(string name)
     {
-        lock (_lock) return _clientGroups.Contains(name) || _directory.IsForClients(name);
+        using (_lock.Enter()) return _clientGroups.Contains(name) || _directory.IsForClients(name);
     }
 
     /// <inheritdoc/>
     public void Receive(GroupAnnouncement announcement)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isDisposed || announcement.Member == _announcement.Member) return;
             if (!_directory.Add(announcement, _views, _node.Time.Now)) return;
@@ -207,7 +207,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <exception cref="InvalidOperationException">A group conflicts with an earlier member's.</exception>
     public void CompleteJoin()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (GetConflicts().FirstOrDefault() is { } conflict) throw new InvalidOperationException(conflict);
             if (_joinedAt != 0) return;
@@ -226,7 +226,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     public void Maintain()
     {
         bool mustNotifyMembers;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isDisposed) return;
             long now = _node.Time.Now;
@@ -258,14 +258,14 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     public Task RefreshAsync()
     {
         // A member sends its announcement in response to this node's.
-        lock (_lock) _announcement = _announcement.Repeat();
+        using (_lock.Enter()) _announcement = _announcement.Repeat();
         return PingAsync(_views.Current.Links.Where(link => link.State is not LinkState.Down));
     }
 
     public async ValueTask DisposeAsync()
     {
         LocalGroup[] created;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isDisposed = true;
             created = [.. _lastDeclaredAt.Keys, .. _dropped.Select(each => each.Group)];
@@ -277,7 +277,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <summary>Sets the slots whose entries all groups retain, including the groups that are created later.</summary>
     public void SetStoredSlots(ReplicaSlots slots)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _storedSlots = slots;
             foreach (LocalGroup group in All) group.SlotDropper.SetStoredSlots(slots[group.Options.ReplicaCount]);
@@ -305,6 +305,16 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (IViewObserver group in Observers) group.OnViewChanged(before, after);
     }
 
+    // The waiters of load leases and of locked keys resume on the waking thread, so this leaves the link's stack.
+    void IViewObserver.OnMemberExited(MemberLink link) => _node.Tasks.Defer(() =>
+    {
+        foreach (LocalGroup group in All)
+        {
+            group.LoadLeases.ExpireTokensOf(link.Member.Name);
+            group.Atomic.AbortTransactionsOf(link.Member.Name);
+        }
+    });
+
     private static FrozenDictionary<string, LocalGroup> ToFrozen(IEnumerable<LocalGroup> groups) =>
         groups.ToFrozenDictionary(group => group.Name, StringComparer.Ordinal);
 
@@ -316,7 +326,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private LocalGroup? Create(string name)
     {
         if (_declared.ContainsKey(name)) return null;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (Find(name) is { } existing) return existing;
             if (_isDisposed || ChooseOptionsLocked(name) is not { } options) return null;
@@ -335,7 +345,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             OnCreated?.Invoke(group);
             group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
             PublishLocked([.. All, group]);
-            if (!isDatabase) NodeLog.UndeclaredGroupCreated(_node.Logger, name);
+            if (!isDatabase) _node.Tasks.Defer(() => NodeLog.UndeclaredGroupCreated(_node.Logger, name));
             return group;
         }
     }
@@ -470,7 +480,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             else if (now - declaredAt >= RetentionTime)
             {
                 RemoveLocked(group);
-                NodeLog.UndeclaredGroupDropped(_node.Logger, group.Name);
+                _node.Tasks.Defer(() => NodeLog.UndeclaredGroupDropped(_node.Logger, group.Name));
             }
         }
 
@@ -538,10 +548,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
         foreach (string problem in problems.Except(_problems, StringComparer.Ordinal))
         {
-            NodeLog.GroupsDiffer(_node.Logger, problem);
+            _node.Tasks.Defer(() => NodeLog.GroupsDiffer(_node.Logger, problem));
         }
 
-        if (problems.Count == 0 && _problems.Length > 0) NodeLog.GroupsAgree(_node.Logger);
+        if (problems.Count == 0 && _problems.Length > 0) _node.Tasks.Defer(() => NodeLog.GroupsAgree(_node.Logger));
         _problems = [.. problems];
     }
 

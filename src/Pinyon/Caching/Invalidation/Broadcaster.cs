@@ -365,7 +365,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             {
                 if (await link.SendUnlessDownAsync(request, replyDeadline, cancellationToken) is not { } reply)
                 {
-                    bool mayRaiseLater = !IsSecondRound(request) && link is { HasExited: false, IsClosed: false };
+                    bool mayRaiseLater =
+                        !IsSecondRound(request) && link is { RefusesConnections: false, IsClosed: false };
                     if (mayRaiseLater) await node.Time.DelayUntilAsync(expiredAt, cancellationToken);
                     return null;
                 }

@@ -36,7 +36,7 @@ internal sealed class InvalidationSweeper(
     /// <summary>After a quiet period, five sweeps may begin without a delay.</summary>
     private const int MaxSavedTicks = 5 * TicksPerSweep;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.StoreReader);
     private ulong _cursor;
     private long _sweepingRaiseCount;
     private long _sweptRaiseCount;
@@ -59,7 +59,7 @@ internal sealed class InvalidationSweeper(
     /// <param name="isUrgent">Whether to run at full speed, even if that frees little memory.</param>
     public void Tick(bool isUrgent)
     {
-        lock (_lock) _tokens = Math.Min(_tokens + TokensPerTick, MaxTokens);
+        using (_lock.Enter()) _tokens = Math.Min(_tokens + TokensPerTick, MaxTokens);
         _savedTicks = Math.Min(_savedTicks + 1, MaxSavedTicks);
         for (int step = 0; step < MaxStepsPerTick && IsDue; step++)
         {
@@ -78,7 +78,7 @@ internal sealed class InvalidationSweeper(
     /// <returns>Whether any entry was removed.</returns>
     public bool Step(int count)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!IsDue) return false;
             if (_cursor == 0)
@@ -106,7 +106,7 @@ internal sealed class InvalidationSweeper(
     // Returns whether the maintenance may take a step. The sweep after a clear frees every entry that it examines.
     private bool TryTakeTurn()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_tokens <= 0) return false;
             if (_cursor != 0 || _sweepingClearCount != watermarks.ClearCount) return true;

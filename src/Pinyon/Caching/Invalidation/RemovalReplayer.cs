@@ -23,7 +23,7 @@ internal sealed class RemovalReplayer(
     private static readonly TimeSpan MaxRetryInterval = TimeSpan.FromSeconds(5);
 
     private readonly TagRemovalCoordinator _coordinator = new(router.LocalGroup, broadcaster, views, node);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private bool _isReplaying;
     private long _replayingSince;
 
@@ -133,7 +133,7 @@ internal sealed class RemovalReplayer(
 
     private void Enqueue(PendingRemoval removal)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Pending = Pending.With(removal);
             if (Pending.IsFull)
@@ -191,7 +191,7 @@ internal sealed class RemovalReplayer(
 
     private bool ContinuesReplay()
     {
-        lock (_lock) return _isReplaying = HasPending;
+        using (_lock.Enter()) return _isReplaying = HasPending;
     }
 
     private async Task<bool> TryReplayAsync(PendingRemoval removal)
@@ -200,7 +200,7 @@ internal sealed class RemovalReplayer(
         {
             await SendAsync(removal, node.Tasks.Stopping);
             if (removal.Operation.IsBroadcast()) TagsReplayed?.Invoke(this, EventArgs.Empty);
-            lock (_lock) Pending = Pending.Without(removal);
+            using (_lock.Enter()) Pending = Pending.Without(removal);
             return true;
         }
         catch (Exception) when (!node.Tasks.Stopping.IsCancellationRequested)

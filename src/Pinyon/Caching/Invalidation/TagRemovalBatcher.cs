@@ -16,7 +16,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
 
     public const int MaxBatchTags = 1 + InvalidationRound.MaxFurtherTags;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly MemoryBudget _nextBatchPermits = new(MaxBatchTags, time);
     private TagBatch? _nextBatch;
     private Task _latestBroadcast = Task.CompletedTask;
@@ -36,7 +36,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
 
         TagBatch batch;
         bool isFirst;
-        lock (_lock)
+        using (_lock.Enter())
         {
             isFirst = _nextBatch is null;
             batch = _nextBatch ??= new TagBatch(_latestBroadcast);
@@ -52,7 +52,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
     public Task StartTogether(Func<Task> start)
     {
         var started = new TaskCompletionSource();
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_latestBroadcast.IsCompleted) _latestBroadcast = started.Task;
         }
@@ -71,7 +71,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
     /// <remarks>To bound the broadcasts, a caller must await a removal before it calls this method again.</remarks>
     public void AllowOverlap()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_nextBatch is null) _latestBroadcast = Task.CompletedTask;
         }
@@ -80,7 +80,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
     private async Task RunAsync(TagBatch batch, Func<ulong[], Task<bool>> broadcast)
     {
         await batch.PreviousBroadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, CancellationToken.None);
-        lock (_lock) _nextBatch = null;
+        using (_lock.Enter()) _nextBatch = null;
         _nextBatchPermits.Release(batch.TagHashes.Count);
         try
         {

@@ -176,7 +176,7 @@ internal sealed class TagRemovalCoordinator(
         {
             while (!await link.TrySendAsync(request, views.OldViewTimeout))
             {
-                if (link.IsClosed || link.HasExited || deadline.Remaining < CommitRetryDelay) return;
+                if (link.IsClosed || link.RefusesConnections || deadline.Remaining < CommitRetryDelay) return;
                 await Task.Delay(CommitRetryDelay, node.TimeProvider, node.Tasks.Stopping);
             }
         }

@@ -16,7 +16,7 @@ internal sealed class FlightTable(KeyLockTable keyLocks)
     private readonly Dictionary<CacheKey, Flight>?[] _stripes =
         new Dictionary<CacheKey, Flight>?[KeyLockTable.StripeCount];
 
-    public Lock GetLock(in CacheKey key) => keyLocks.GetLock(key.Hash);
+    public OrderedLock GetLock(in CacheKey key) => keyLocks.GetLock(key.Hash);
 
     public Flight? FindLocked(in CacheKey key) => GetStripe(key.Hash).GetValueOrDefault(key);
 
@@ -44,7 +44,7 @@ internal sealed class FlightTable(KeyLockTable keyLocks)
     {
         for (ulong stripe = 0; stripe < KeyLockTable.StripeCount; stripe++)
         {
-            using Lock.Scope scope = keyLocks.GetLock(stripe).EnterScope();
+            using Lock.Scope scope = keyLocks.GetLock(stripe).Enter();
             foreach (CacheKey key in GetStripe(stripe).Keys.Where(key => predicate(key))) DetachLocked(key);
         }
     }

@@ -27,7 +27,7 @@ internal sealed class LeasedLoader(
     private const int MaxAttempts = 8;
 
     private readonly LeasedLoadRunner _runner = new(router, leases, views.LocalState.StartGate, node);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly HashSet<ulong> _refreshingHashes = [];
 
     private LocalGroup Group => router.LocalGroup;
@@ -147,7 +147,10 @@ internal sealed class LeasedLoader(
     private bool TryReserveRefresh(RoutedRequest call, int index)
     {
         if (call.Outcomes[index].Result is not { IsNotLoaded: true, Status: PeerStatus.Found }) return false;
-        lock (_lock) return _refreshingHashes.Count < MaxRefreshes && _refreshingHashes.Add(call.Items[index].Key.Hash);
+        using (_lock.Enter())
+        {
+            return _refreshingHashes.Count < MaxRefreshes && _refreshingHashes.Add(call.Items[index].Key.Hash);
+        }
     }
 
     private async Task RefreshAsync(LoadLeaseHandle lease)
@@ -158,7 +161,7 @@ internal sealed class LeasedLoader(
         }
         finally
         {
-            lock (_lock) _refreshingHashes.Remove(lease.Key.Hash);
+            using (_lock.Enter()) _refreshingHashes.Remove(lease.Key.Hash);
         }
     }
 

@@ -22,13 +22,13 @@ internal sealed class LoadBatchScheduler(TimeProvider time)
     private int _preparations;
 
     /// <summary>Guards this scheduler and the queues of its steps.</summary>
-    public Lock Lock { get; } = new();
+    public OrderedLock Lock { get; } = new();
 
     /// <summary>Returns the step that executes its queued requests with <paramref name="execute"/>.</summary>
     public LoadBatchStep<TRequest, TResult> GetStep<TRequest, TResult>(
         LoadBatchStepKind kind, Func<TRequest[], CancellationToken, ValueTask<TResult[]>> execute)
     {
-        lock (Lock)
+        using (Lock.Enter())
         {
             if (_steps.TryGetValue(execute, out ILoadBatchStep? known)) return (LoadBatchStep<TRequest, TResult>)known;
 
@@ -42,19 +42,19 @@ internal sealed class LoadBatchScheduler(TimeProvider time)
     public async Task StartSoonAsync(ILoadBatchStep step)
     {
         await Task.Delay(BackgroundDelay, time, CancellationToken.None);
-        lock (Lock) step.TryStartLocked();
+        using (Lock.Enter()) step.TryStartLocked();
     }
 
     /// <summary>Marks a key as running. Queued requests wait until <see cref="Pause"/> is called for the key.</summary>
     public void Resume(LoadBatchMember member)
     {
-        lock (Lock) _running.Add(member);
+        using (Lock.Enter()) _running.Add(member);
     }
 
     /// <summary>Marks a key as waiting or finished, and executes the queued requests if no key is running.</summary>
     public void Pause(LoadBatchMember member)
     {
-        lock (Lock)
+        using (Lock.Enter())
         {
             _running.Remove(member);
             StartStepsLocked();
@@ -64,7 +64,7 @@ internal sealed class LoadBatchScheduler(TimeProvider time)
     /// <summary>Records that a step has executed, and marks the keys that receive its results as running.</summary>
     public void CompleteStep(LoadBatchStepKind kind, IEnumerable<LoadBatchMember> resumed)
     {
-        lock (Lock)
+        using (Lock.Enter())
         {
             if (kind is not LoadBatchStepKind.Background) _running.UnionWith(resumed);
             if (kind is LoadBatchStepKind.Preparation) _preparations--;

@@ -20,7 +20,7 @@ internal sealed class LoadBatchStep<TRequest, TResult>(
     public Task<TResult> SubmitAsync(LoadBatchMember member, TRequest request, CancellationToken cancellationToken)
     {
         var submission = new Submission(member, request, cancellationToken);
-        lock (scheduler.Lock)
+        using (scheduler.Lock.Enter())
         {
             _queue.Add(submission);
             if (kind is not LoadBatchStepKind.Background) scheduler.Pause(member);

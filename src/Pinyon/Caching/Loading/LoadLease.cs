@@ -17,7 +17,7 @@ internal sealed class LoadLease(CacheKey key, long loadTimeout)
     // token is in one of these states:
     //
     //   released    The holder's factory failed or was cancelled.
-    //   expired     The token was not renewed for two seconds, because the holder died or never received it.
+    //   expired     The holder has exited, or has not renewed the token for two seconds.
     //   timed out   The token is still being renewed, but the load timeout has passed. It stays valid, because the
     //               slow load may still finish first. At most two tokens are valid at once, to protect a slow origin.
     //
@@ -39,7 +39,7 @@ internal sealed class LoadLease(CacheKey key, long loadTimeout)
     /// Completes when the lease is released or revoked, so that the waiting callers try again to acquire it. The result
     /// is the holder's release, or null if the lease was revoked. Continuations run on the completing thread.
     /// </summary>
-    public TaskCompletionSource<LoadLeaseRelease?> Changed { get; set; } = new();
+    public TaskCompletionSource<LoadLeaseRelease?> Changed { get; private set; } = new();
 
     /// <summary>
     /// The latest expiration time among the lease's tokens, which may be in the past, or 0 if the lease has no tokens.
@@ -61,9 +61,10 @@ internal sealed class LoadLease(CacheKey key, long loadTimeout)
     /// <summary>Adds the lease token <paramref name="version"/>.</summary>
     /// <param name="version">The version that the loaded entry will have.</param>
     /// <param name="fixedDuration">The token's duration in milliseconds, or 0 if its holder renews it.</param>
+    /// <param name="member">The member that has asked for the token, or null for a client or this node.</param>
     /// <param name="now">The current time in milliseconds.</param>
-    public void Grant(ulong version, long fixedDuration, long now) => _tokens.Add(fixedDuration == 0
-        ? new IssuedToken(version, now + RenewalTimeout, now + loadTimeout)
+    public void Grant(ulong version, long fixedDuration, string? member, long now) => _tokens.Add(fixedDuration == 0
+        ? new IssuedToken(version, now + RenewalTimeout, now + loadTimeout) { RenewingMember = member }
         : new IssuedToken(version, now + Math.Min(fixedDuration, MaxFixedDuration), TimesOutAt: long.MaxValue));
 
     public bool HasToken(ulong version) => _tokens.Exists(token => token.Version == version);
@@ -77,8 +78,33 @@ internal sealed class LoadLease(CacheKey key, long loadTimeout)
         return now < _tokens[index].TimesOutAt;
     }
 
+    /// <summary>Expires the tokens that a member would have to renew, and returns whether there were any.</summary>
+    public bool ExpireTokensOf(string member, long now)
+    {
+        bool hasExpired = false;
+        foreach (ref IssuedToken token in CollectionsMarshal.AsSpan(_tokens))
+        {
+            if (token.RenewingMember != member || token.ExpiresAt <= now) continue;
+            token = token with { ExpiresAt = now };
+            hasExpired = true;
+        }
+
+        return hasExpired;
+    }
+
+    /// <summary>Replaces <see cref="Changed"/>, and returns the source on which the current waiters wait.</summary>
+    public TaskCompletionSource<LoadLeaseRelease?> TakeChanged()
+    {
+        TaskCompletionSource<LoadLeaseRelease?> changed = Changed;
+        Changed = new();
+        return changed;
+    }
+
     public void Release(ulong version) => _tokens.RemoveAll(token => token.Version == version);
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct IssuedToken(ulong Version, long ExpiresAt, long TimesOutAt);
+    private readonly record struct IssuedToken(ulong Version, long ExpiresAt, long TimesOutAt)
+    {
+        public string? RenewingMember { get; init; }
+    }
 }

@@ -58,7 +58,7 @@ internal sealed class LoadLeaseTable(
     /// <summary>Returns whether a caller holds an unexpired load lease for <paramref name="key"/>.</summary>
     public bool IsHeld(in CacheKey key)
     {
-        lock (GetLock(key)) return FindLocked(key)?.ExpiresAt > node.Time.Now;
+        using (GetLock(key).Enter()) return FindLocked(key)?.ExpiresAt > node.Time.Now;
     }
 
     /// <summary>
@@ -78,8 +78,8 @@ internal sealed class LoadLeaseTable(
     }
 
     /// <summary>Grants the lease of a key that a get has missed, or returns null if it is not available now.</summary>
-    public LoadLeaseGrant? TryGrant(in CacheKey key) =>
-        TryAcquire(key, new LoadLeaseRequest(), previous: null, out _, out _)?.Detail as LoadLeaseGrant;
+    public LoadLeaseGrant? TryGrant(in CacheKey key, string? member) =>
+        TryAcquire(key, new LoadLeaseRequest(), member, previous: null, out _, out _)?.Detail as LoadLeaseGrant;
 
     private async ValueTask<PeerResult> HandleItemAsync(
         PeerRequest request, PeerItem item, CancellationToken cancellationToken)
@@ -101,8 +101,8 @@ internal sealed class LoadLeaseTable(
         LoadLeaseRelease? release = null;
         while (true)
         {
-            PeerResult? result =
-                TryAcquire(key, wanted, release, out Task<LoadLeaseRelease?> changed, out long availableAt);
+            PeerResult? result = TryAcquire(
+                key, wanted, request.SendingMember, release, out Task<LoadLeaseRelease?> changed, out long availableAt);
             if (result is not null) return result.Value;
             if (release is { ReleasesAllWaiters: true }) return ToResult(LoadLeaseGrant.WithoutToken);
 
@@ -139,12 +139,11 @@ internal sealed class LoadLeaseTable(
     public PeerStatus Release(in PeerItem item, LoadLeaseRelease release)
     {
         TaskCompletionSource<LoadLeaseRelease?> changed;
-        lock (GetLock(item.Key))
+        using (GetLock(item.Key).Enter())
         {
             if (FindLocked(item.Key) is not { } lease || !lease.HasToken(release.Token)) return PeerStatus.NotFound;
             lease.Release(release.Token);
-            changed = lease.Changed;
-            lease.Changed = new TaskCompletionSource<LoadLeaseRelease?>();
+            changed = lease.TakeChanged();
             if (lease.ExpiresAt == 0) RevokeLocked(lease);
         }
 
@@ -158,6 +157,21 @@ internal sealed class LoadLeaseTable(
     /// Revokes the load leases of all keys that match a predicate, such as keys that this node no longer owns.
     /// </summary>
     public void RevokeWhere(Predicate<CacheKey> predicate) => RevokeWhere((LoadLease lease) => predicate(lease.Key));
+
+    /// <summary>Expires the renewed tokens of a member that has exited, so that a waiter loads the key.</summary>
+    public void ExpireTokensOf(string member)
+    {
+        foreach ((CacheKey key, LoadLease lease) in _leases)
+        {
+            TaskCompletionSource<LoadLeaseRelease?>? changed;
+            using (GetLock(key).Enter())
+            {
+                changed = lease.ExpireTokensOf(member, node.Time.Now) ? lease.TakeChanged() : null;
+            }
+
+            changed?.TrySetResult(null);
+        }
+    }
 
     /// <summary>Removes the load leases that expired more than ten seconds ago.</summary>
     public void Tick()
@@ -180,13 +194,14 @@ internal sealed class LoadLeaseTable(
     private PeerResult? TryAcquire(
         in CacheKey key,
         LoadLeaseRequest wanted,
+        string? member,
         LoadLeaseRelease? previous,
         out Task<LoadLeaseRelease?> changed,
         out long availableAt)
     {
         changed = Task.FromResult<LoadLeaseRelease?>(null);
         availableAt = 0;
-        lock (GetLock(key))
+        using (GetLock(key).Enter())
         {
             if ((FindLocked(key) ?? AddLocked(key)) is not { } lease) return new PeerResult(PeerStatus.Busy);
 
@@ -212,7 +227,7 @@ internal sealed class LoadLeaseTable(
             }
 
             ulong leaseToken = node.Clock.Next(entry.Version);
-            lease.Grant(leaseToken, wanted.FixedDuration, now);
+            lease.Grant(leaseToken, wanted.FixedDuration, member, now);
             return ToResult(new LoadLeaseGrant(
                 leaseToken,
                 HasEntry: entry.VisibleVersion != 0,
@@ -220,7 +235,7 @@ internal sealed class LoadLeaseTable(
         }
     }
 
-    private Lock GetLock(in CacheKey key) => reader.KeyLocks.GetLock(key.Hash);
+    private OrderedLock GetLock(in CacheKey key) => reader.KeyLocks.GetLock(key.Hash);
 
     private LoadLease? AddLocked(in CacheKey key)
     {
@@ -233,7 +248,7 @@ internal sealed class LoadLeaseTable(
 
     private PeerStatus Renew(in CacheKey key, ulong token)
     {
-        lock (GetLock(key))
+        using (GetLock(key).Enter())
         {
             if (FindLocked(key) is not { } lease || !lease.HasToken(token)) return PeerStatus.NotFound;
             return lease.Renew(token, node.Time.Now) ? PeerStatus.LoadLeaseGranted : PeerStatus.LoadOverdue;
@@ -244,7 +259,7 @@ internal sealed class LoadLeaseTable(
     {
         foreach ((CacheKey key, LoadLease lease) in _leases)
         {
-            lock (GetLock(key))
+            using (GetLock(key).Enter())
             {
                 if (!predicate(lease)) continue;
                 RevokeLocked(lease);

@@ -42,7 +42,7 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     /// </summary>
     private static readonly TimeSpan OverloadDuration = TimeSpan.FromMinutes(2);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly LinkedList<LoadPermitRequest> _queue = [];
     private readonly LinkedList<LoadPermitRequest> _backgroundQueue = [];
     private readonly LoadDurationWindow _durations = new();
@@ -60,7 +60,7 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     public void Acquire(LoadPermitRequest request)
     {
         List<Action> callbacks = [];
-        lock (_lock)
+        using (_lock.Enter())
         {
             request.RequestedAt = time.PreciseNow;
             if (_running < limit) GrantLocked(request, callbacks);
@@ -74,7 +74,7 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     /// <summary>Records that another caller waits for a load, which is then no background load any more.</summary>
     public void ExtendDeadline(LoadPermitRequest request, TimeSpan deadline)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (request.Deadline is null || request.Deadline < deadline) request.Deadline = deadline;
             if (request.Node.List != _backgroundQueue) return;
@@ -86,7 +86,7 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     /// <summary>Removes a request from the queue. Returns false if it was already granted or rejected.</summary>
     public bool TryCancel(LoadPermitRequest request)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (request.Node.List is null) return false;
             DropLocked(request);
@@ -98,7 +98,7 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     public void Release(LoadPermitRequest request)
     {
         List<Action> callbacks = [];
-        lock (_lock)
+        using (_lock.Enter())
         {
             _running--;
             _durations.Add(time.PreciseNow - request.GrantedAt);

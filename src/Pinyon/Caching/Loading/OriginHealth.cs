@@ -34,7 +34,7 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromSeconds(10);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<ulong, Backoff> _failingKeys = [];
     private readonly HashSet<ulong> _hangingKeys = [];
     private readonly LoadDurationWindow _successes = new();
@@ -47,13 +47,16 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     /// <summary>Returns whether the key's stale value is returned without waiting for a load.</summary>
     public bool IsFailing(ulong key)
     {
-        lock (_lock) return FindLocked(key) is not null || _hangsInARow >= Math.Min(MaxHangsInARow, maxConcurrentLoads);
+        using (_lock.Enter())
+        {
+            return FindLocked(key) is not null || _hangsInARow >= Math.Min(MaxHangsInARow, maxConcurrentLoads);
+        }
     }
 
     /// <summary>Returns the time after which a load is overdue for a caller that has a stale value.</summary>
     public TimeSpan GetStaleTimeout(TimeSpan timeout)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             TimeSpan longest = MaxWaitShare * timeout;
             TimeSpan brief = MinWait + (2 * _successes.Percentile90);
@@ -64,13 +67,13 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     /// <summary>Returns whether the key's backoff, if it has one, allows a background reload.</summary>
     public bool AllowsReload(ulong key)
     {
-        lock (_lock) return FindLocked(key) is not { } backoff || time.PreciseNow >= backoff.RetryAt;
+        using (_lock.Enter()) return FindLocked(key) is not { } backoff || time.PreciseNow >= backoff.RetryAt;
     }
 
     /// <summary>Records that a load has failed or is overdue. One load may be reported several times.</summary>
     public void RecordFailure(ulong key, bool isSlow)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             TimeSpan now = time.PreciseNow;
             var backoff = new Backoff(FindLocked(key)?.Since ?? now, now);
@@ -87,7 +90,7 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
 
     public void RecordSuccess(ulong key, TimeSpan duration)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             RemoveLocked(key);
             _successes.Add(duration);
@@ -98,7 +101,7 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     /// <summary>Forgets the failures that are older than <see cref="FailureLifetime"/>.</summary>
     public void Tick()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             TimeSpan oldest = time.PreciseNow - FailureLifetime;
             foreach ((ulong key, Backoff backoff) in _failingKeys)

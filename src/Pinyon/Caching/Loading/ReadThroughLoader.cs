@@ -124,7 +124,7 @@ internal sealed class ReadThroughLoader(
     {
         if (_limiter.BackgroundQueueLength >= MaxQueuedRefreshes || !origin.AllowsReload(key.Hash)) return;
         Flight flight;
-        lock (flights.GetLock(key))
+        using (flights.GetLock(key).Enter())
         {
             if (flights.FindLocked(key) is not null || !entries.IsRefreshDue(key))
             {
@@ -229,7 +229,7 @@ internal sealed class ReadThroughLoader(
         CacheKey key = waiter.Key;
         Flight? previous = waiter.Flight;
         bool isPrivate = waiter.IsPrivate || _privateKeys[key.Hash % MaxPrivateKeys] == key.Hash;
-        lock (flights.GetLock(key))
+        using (flights.GetLock(key).Enter())
         {
             waiter.Outcome = entries.Lookup(key);
             if (waiter.Outcome is not null) return;
@@ -354,7 +354,7 @@ internal sealed class ReadThroughLoader(
 
     private LoadOutcome? StoreResult(Flight flight, LoadResult loaded)
     {
-        lock (flights.GetLock(flight.Key))
+        using (flights.GetLock(flight.Key).Enter())
         {
             try
             {
@@ -420,7 +420,7 @@ internal sealed class ReadThroughLoader(
     // queued is abandoned and removed from the table, so that later callers do not join a cancelled load.
     private void RemoveWaiter(Flight flight)
     {
-        lock (flights.GetLock(flight.Key))
+        using (flights.GetLock(flight.Key).Enter())
         {
             if (--flight.WaiterCount > 0 || flight.IsCompleted || flight.Call is { HasStarted: true })
             {

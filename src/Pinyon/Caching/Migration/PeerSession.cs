@@ -20,7 +20,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <summary>How long to wait for a member's status. The reply can wait for the member's write barrier.</summary>
     private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Connection);
     private OutgoingStatus? _outgoing;
     private OutgoingStatus? _sent;
 
@@ -76,7 +76,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <param name="isKnown">Whether the member has derived the status itself, as founders do.</param>
     public void SetStatus(OutgoingStatus outgoing, PeerState peer, bool isKnown)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isUnchanged = outgoing.Status == _outgoing?.Status;
             _outgoing = isUnchanged ? outgoing with { Sequence = _outgoing!.Sequence } : outgoing;
@@ -97,7 +97,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <summary>Sends the status even if the member has it, in order to get the member's current status.</summary>
     public void Send()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _mustSend = true;
             if (_isSending || _outgoing is null || !TryTakePermitLocked()) return;
@@ -110,7 +110,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <summary>Fetches the member's status without waiting for a permit, because callers depend on it.</summary>
     public void SendForCallers()
     {
-        lock (_lock) _areCallersWaiting = true;
+        using (_lock.Enter()) _areCallersWaiting = true;
         Send();
     }
 
@@ -122,11 +122,11 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public async Task<SlotStatus?> DeliverAsync(CancellationToken cancellationToken)
     {
         ulong sequence;
-        lock (_lock) sequence = _awaitedSequence = _outgoing?.Sequence ?? 0;
+        using (_lock.Enter()) sequence = _awaitedSequence = _outgoing?.Sequence ?? 0;
         while (true)
         {
             Task delivered;
-            lock (_lock)
+            using (_lock.Enter())
             {
                 if (_deliveredSequence >= sequence) return _received?.Status;
                 delivered = _delivered.Task;
@@ -143,7 +143,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// </summary>
     public SlotStatusMessage? CreateReply()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             // Only a request confirms the delivery for which DeliverAsync waits.
             bool needsRequest = _mustSend && _deliveredSequence < _awaitedSequence;
@@ -159,7 +159,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public bool TryAccept(SlotStatusMessage message, out bool isUrgent)
     {
         ulong runId = message.Status.RunId;
-        lock (_lock)
+        using (_lock.Enter())
         {
             isUrgent = message.Status.IsUrgent(_received?.Status, _outgoing?.Status);
             bool isSameProcess = runId == _received?.Status.RunId;
@@ -177,7 +177,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 
     public void Dispose()
     {
-        lock (_lock) _isDisposed = true;
+        using (_lock.Enter()) _isDisposed = true;
         CloseUnlistedConnection();
         Synchronizer.Dispose();
     }
@@ -207,7 +207,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 
     private SlotStatusMessage? TakeNextMessage(bool hasPermit)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isDue = _mustSend && !_isDisposed && !views.IsDisposed;
             _isSending = isDue && (hasPermit || TryTakePermitLocked());
@@ -251,7 +251,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
                 bool isUnlistedDown = link is null && !hasReturned && IsUnreachable(exception, isLastAttempt);
                 if (isUnlistedDown || link?.State is LinkState.Down)
                 {
-                    bool hasExited = link?.HasExited ?? exception is PeerException { IsConnectionRefused: true };
+                    bool hasExited = link?.HasExited ?? HasUnlistedExited(exception);
                     if (views.Current.FindLink(Member.Name) == link) coordinator.OnPeerDown(Member.Name, hasExited);
                     else Send();
                 }
@@ -275,6 +275,14 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         if (isOutdated && !await link.ProbeAsync()) await link.ProbeAsync();
     }
 
+    // Applies the rule of MemberLink.HasExited to a member that has no link.
+    private bool HasUnlistedExited(Exception exception)
+    {
+        if (exception is not PeerException { IsConnectionRefused: true }) return false;
+        views.LocalState.InboundConnections.Test(Member.Name);
+        return !views.LocalState.InboundConnections.HasAny(Member.Name);
+    }
+
     // Returns whether a failed exchange shows that a process without a link is down. As with a link's pings, a broken
     // connection counts only if the reconnects fail too, because the process may still be serving its slots.
     private static bool IsUnreachable(Exception exception, bool isLastAttempt) => exception switch
@@ -287,7 +295,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     // A process that answers a request is running, even if another process with its name had replaced it before.
     private Task HandleReplyAsync(SlotStatusMessage reply, long replacementsBeforeRequest)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isCurrent = _replacements == replacementsBeforeRequest;
             if (isCurrent && reply.Status.RunId == _previousRunId) _previousRunId = null;
@@ -299,7 +307,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private void OnDelivered(ulong sequence)
     {
         TaskCompletionSource delivered;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _deliveredSequence = sequence;
             delivered = _delivered;
@@ -312,13 +320,13 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private IPeer GetUnlistedConnection()
     {
         Member current = Member;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_unlisted?.Member == current) return _unlisted.Value.Peer;
         }
 
         CloseUnlistedConnection();
-        lock (_lock)
+        using (_lock.Enter())
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             _unlisted = (current, views.Connect(current));
@@ -329,7 +337,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private void CloseUnlistedConnection()
     {
         IPeer? peer;
-        lock (_lock)
+        using (_lock.Enter())
         {
             peer = _unlisted?.Peer;
             _unlisted = null;

@@ -17,14 +17,18 @@ internal sealed class ReservationTimer(TimeSpan timeout, SlotCoordinator coordin
     /// <summary>Reports the awaited members whose process has ended, and those whose time is up.</summary>
     /// <remarks>A node that is cut off keeps awaiting its members, so that it notices their return or exit.</remarks>
     public void Tick(
-        SlotStateMachine machine, IReadOnlyDictionary<string, PeerSession> sessions, bool isCutOff, long now)
+        SlotStateMachine machine,
+        IReadOnlyDictionary<string, PeerSession> sessions,
+        SeparationDetector separation,
+        long now)
     {
-        if (machine.Updates is not { } updates) return;
-        if (updates.IsBelowMinimum) _belowMinimumAt = now;
-        foreach (PeerState peer in machine.Peers.Where(peer => peer.IsAwaited).ToArray())
+        if (machine.Updates is { IsBelowMinimum: true }) _belowMinimumAt = now;
+        PeerState[] awaited = [.. machine.Peers.Where(peer => peer.IsAwaited || separation.IsWaitingFor(peer.Name))];
+        foreach (PeerState peer in awaited)
         {
             if (!sessions.TryGetValue(peer.Name, out PeerSession? session)) continue;
-            Check(peer, session, !isCutOff && updates.MayExpire(peer, machine.Peers), now);
+            bool mayExpire = !separation.IsCutOff && machine.Updates?.MayExpire(peer, machine.Peers) is true;
+            Check(peer, session, mayExpire, now);
         }
     }
 

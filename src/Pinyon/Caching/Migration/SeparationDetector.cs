@@ -71,6 +71,9 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
     /// <summary>Returns whether <see cref="Update"/> is due although no member has changed.</summary>
     public bool IsDue(long now) => now >= _deadline && (_stage is Stage.CatchingUp || (IsCutOff && HasMinimum));
 
+    /// <summary>Returns whether this node is cut off, and counts a member among the silent ones.</summary>
+    public bool IsWaitingFor(string name) => IsCutOff && _silent.ContainsKey(name);
+
     /// <summary>Stops counting a member whose process has exited or completed a leave.</summary>
     public void OnEnded(string name)
     {

@@ -53,7 +53,7 @@ internal sealed class SlotCoordinator(
     /// <summary>How long after the start of a join <see cref="MayShareSlots"/> waits for other members.</summary>
     private static readonly TimeSpan AgreementTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Slots);
     private readonly SemaphoreSlim _publishLock = new(1);
     private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
     private readonly StatusScheduler _statuses = new(views);
@@ -100,7 +100,7 @@ internal sealed class SlotCoordinator(
     {
         get
         {
-            lock (_lock) return _separation.Separation;
+            using (_lock.Enter()) return _separation.Separation;
         }
     }
 
@@ -140,7 +140,7 @@ internal sealed class SlotCoordinator(
     /// <summary>Starts importing, and completes when every member has answered or is down.</summary>
     public async Task JoinAsync(CancellationToken cancellationToken)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             SlotStateMachine machine = _machine ?? CreateMachine(node.RunId);
             machine.ApplyRecordedEvents();
@@ -157,13 +157,13 @@ internal sealed class SlotCoordinator(
 
         // Record an immediate agreement. Otherwise a later event would make this node unready, unless somebody had
         // asked for its readiness in between.
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (IsAwaitingMembersLocked() || !views.Current.States.Importing.IsEmpty) return;
         }
 
         await WaitUntilAsync(static _ => true, cancellationToken); // Publishes the agreed states.
-        lock (_lock) _agreementDeadline = long.MinValue;
+        using (_lock.Enter()) _agreementDeadline = long.MinValue;
     }
 
     /// <summary>
@@ -172,7 +172,7 @@ internal sealed class SlotCoordinator(
     /// </summary>
     public bool MayShareSlots()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (node.Time.Now >= _agreementDeadline) return false;
             return IsViewOutdated || IsAwaitingMembersLocked();
@@ -224,9 +224,9 @@ internal sealed class SlotCoordinator(
         if (_machine is not { } machine) return;
         if (views.Current.States is var states && (states.Awaited != MemberSet.Empty || states.IsCutOff))
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
-                Reservations.Tick(machine, _sessions, _separation.IsCutOff, now);
+                Reservations.Tick(machine, _sessions, _separation, now);
                 if (_separation.IsDue(now)) Apply(static _ => { });
             }
         }
@@ -236,12 +236,12 @@ internal sealed class SlotCoordinator(
         if (_areRequestsWaiting || Pacer.MayPublishOnTick)
         {
             node.Tasks.Observe(PublishOnTickAsync());
-            lock (_lock) _statuses.SendOldest(_sessions, machine, now);
+            using (_lock.Enter()) _statuses.SendOldest(_sessions, machine, now);
         }
 
         if (now - _checkedAt < StatusScheduler.RepeatInterval.TotalMilliseconds) return;
         _checkedAt = now;
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (PeerState peer in machine.Peers.ToArray())
             {
@@ -280,13 +280,13 @@ internal sealed class SlotCoordinator(
     /// <inheritdoc cref="SlotStateMachine.GetMissingCopies"/>
     public SlotSet GetMissingCopies()
     {
-        lock (_lock) return _machine?.GetMissingCopies() ?? SlotSet.Empty;
+        using (_lock.Enter()) return _machine?.GetMissingCopies() ?? SlotSet.Empty;
     }
 
     /// <summary>Returns the slots of which a member has all entries, apart from the keys in its stream.</summary>
     public SlotSet GetSyncedSlots(string member)
     {
-        lock (_lock) return _machine?.FindPeer(member) is { IsUp: true } peer ? peer.Synced : SlotSet.Empty;
+        using (_lock.Enter()) return _machine?.FindPeer(member) is { IsUp: true } peer ? peer.Synced : SlotSet.Empty;
     }
 
     /// <inheritdoc/>
@@ -305,7 +305,7 @@ internal sealed class SlotCoordinator(
         try
         {
             Decisions decisions;
-            lock (_lock)
+            using (_lock.Enter())
             {
                 if (!(_hasChanged || _hasDeferredStatuses) || views.IsDisposed) return;
                 decisions = TakeDecisionsLocked(_machine!);
@@ -349,6 +349,8 @@ internal sealed class SlotCoordinator(
         else if (_sessions.GetValueOrDefault(link.Member.Name) is { DownSince: not null } session) session.Send();
     }
 
+    void IViewObserver.OnMemberExited(MemberLink link) => OnPeerDown(link.Member.Name, hasExited: true);
+
     // The following members are for PeerSession, PeerSynchronizer and GracefulLeave.
 
     /// <summary>Handles a member's status, from a request or a reply.</summary>
@@ -373,7 +375,7 @@ internal sealed class SlotCoordinator(
 
     internal Task OnScanCompletedAsync(string name, SyncRequest scan)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _machine!.RecordCompletedScan(name, scan);
             _hasChanged = true;
@@ -405,7 +407,7 @@ internal sealed class SlotCoordinator(
     /// <summary>Handles the reply of a starting process, unless that process's first status has overtaken it.</summary>
     internal void OnPeerNotJoined(string name, Func<bool> isOvertaken)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (isOvertaken() || _machine!.FindPeer(name) is not { } peer) return;
             if (peer.Status is not null) OnPeerDown(name, hasExited: false, isRestarting: true);
@@ -415,7 +417,7 @@ internal sealed class SlotCoordinator(
 
     internal void OnPeerSilent(string name)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _machine!.RecordSilence(name);
             _hasChanged = true;
@@ -447,7 +449,7 @@ internal sealed class SlotCoordinator(
 
     private bool Raise(Action<SlotStateMachine> raise)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_machine is not { } machine) return false;
             RaiseOwnEventsLocked(machine);
@@ -607,7 +609,7 @@ internal sealed class SlotCoordinator(
     // member is reachable, no slot is moving, and neither a scan nor a queued key for the member remains.
     private bool HasAllRemovals(string name)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isSynced = _machine!.FindPeer(name) is { IsUp: true, Scan: null };
             if (!isSynced || !_machine.IsSettled) return false;
@@ -654,6 +656,7 @@ internal sealed class SlotCoordinator(
     {
         machine.ApplyRecordedEvents();
         _separation.Update(machine, node.Time.Now);
+        machine.IsCutOff = _separation.IsCutOff;
         _hasChanged = false;
         _hasDeferredStatuses = false;
         _areRequestsWaiting = false;
@@ -700,7 +703,7 @@ internal sealed class SlotCoordinator(
             session.Synchronizer.Update(peer, canSend: peer.IsUp && views.Current.FindLink(peer.Name) is not null);
         }
 
-        lock (_lock) _statuses.Wake();
+        using (_lock.Enter()) _statuses.Wake();
     }
 
     private PeerSession GetSessionLocked(Member member)
@@ -729,7 +732,7 @@ internal sealed class SlotCoordinator(
         {
             bool isMet;
             Task nextChange;
-            lock (_lock)
+            using (_lock.Enter())
             {
                 if (condition(_machine!)) _machine!.ApplyRecordedEvents();
                 isMet = condition(_machine!);

@@ -174,6 +174,9 @@ internal sealed class SlotStateMachine
     /// <summary>Whether some member has neither sent a status nor been found down since this node started.</summary>
     public bool IsJoining { get; private set; } = true;
 
+    /// <summary>Whether this node is cut off. It then forgets no member, so that it notices their exit.</summary>
+    public bool IsCutOff { private get; set; }
+
     public bool IsLeaving { get; private set; }
 
     /// <summary>The lowest and the highest replica count of any group on any member.</summary>
@@ -565,7 +568,7 @@ internal sealed class SlotStateMachine
         // 6. Forget the processes that are neither members nor reachable, unless writes or updates wait for them.
         foreach (PeerState peer in Peers.Where(peer => peer.IsDown && !IsListed(peer)).ToArray())
         {
-            if (!peer.Synced.IsEmpty || peer.IsAwaited) continue;
+            if (!peer.Synced.IsEmpty || peer.IsAwaited || IsCutOff) continue;
             _peers.Remove(peer.Name);
             Arbiter.Remember(peer);
         }

@@ -18,7 +18,7 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
     private const int MaxMeasured = 1024;
     private const int MaxMarked = 1024;
 
-    private readonly Lock _markLock = new();
+    private readonly OrderedLock _markLock = new();
     private readonly Queue<KeyValuePair<ulong, long>> _markOrder = new();
     private readonly ConcurrentDictionary<ulong, long> _marked = new();
     private FrozenSet<ulong> _measured = [];
@@ -66,7 +66,7 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
             return;
         }
 
-        lock (_markLock)
+        using (_markLock.Enter())
         {
             var mark = KeyValuePair.Create(key, ++_markSequence);
             _marked[key] = mark.Value;

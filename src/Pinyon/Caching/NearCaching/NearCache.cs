@@ -164,7 +164,7 @@ internal sealed class NearCache : IDisposable
         if (metadata.IsNeeded) metadata.WriteTo(prefix[NearCacheHeader.Length..]);
         var options = new WriteOptions(entry.Version, entry.Flags, expiresAt) { IsMarked = metadata.IsNeeded };
         Stripe stripe = GetStripe(key);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             if (stripe.LastInvalidation <= header.LastInvalidation)
             {
@@ -179,7 +179,7 @@ internal sealed class NearCache : IDisposable
     public void Invalidate(scoped EntryKey key, long now)
     {
         Stripe stripe = GetStripe(key);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             stripe.LastInvalidation = Interlocked.Increment(ref _invalidationSequence);
             _store.Remove(key, default, now);
@@ -221,7 +221,7 @@ internal sealed class NearCache : IDisposable
 
     private sealed class Stripe
     {
-        public Lock Lock { get; } = new();
+        public OrderedLock Lock { get; } = new(LockRank.NearCache);
 
         public long LastInvalidation { get; set; }
     }

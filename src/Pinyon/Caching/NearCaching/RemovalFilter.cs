@@ -26,7 +26,7 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
     private static readonly long AnnouncementTimeout =
         (2 * (long)RemovalAnnouncement.Lifetime.TotalMilliseconds) + ExpirationPolicy.MaxNearCacheLifetime;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private volatile Removal[] _announced = [];
     private long _announcementCount;
 
@@ -65,7 +65,7 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
             TagHash = upcoming.IsPrefix ? null : StableHash.Of(name),
         };
         Removal[] added = [removal, .. upcoming.FurtherTags.Select(tag => removal with { TagHash = tag })];
-        lock (_lock)
+        using (_lock.Enter())
         {
             // A client receives the announcement from every member.
             if (Array.Exists(_announced, each => each.Id == removal.Id)) return true;
@@ -110,7 +110,7 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
 
     private void RetainWhere(Predicate<Removal> predicate)
     {
-        lock (_lock) _announced = Array.FindAll(_announced, predicate);
+        using (_lock.Enter()) _announced = Array.FindAll(_announced, predicate);
     }
 
     private sealed record Removal(ulong Id, long ExpiresAt)

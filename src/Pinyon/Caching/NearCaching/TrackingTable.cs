@@ -86,7 +86,7 @@ internal sealed class TrackingTable
     public bool TryGrant(ulong keyHash, int slot, ulong holderBit, bool isHot, long now, int readWeight = 1)
     {
         Stripe stripe = GetStripe(keyHash);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
             if (Unsafe.IsNullRef(ref record))
@@ -118,7 +118,7 @@ internal sealed class TrackingTable
     public long ExtendGrant(ulong keyHash, ulong holderBit, long lifetime, long now)
     {
         Stripe stripe = GetStripe(keyHash);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             TrackingRecord record = stripe.Records.GetValueOrDefault(keyHash);
             bool isHeld = (record.GetHolders(now) & holderBit) != 0;
@@ -134,7 +134,7 @@ internal sealed class TrackingTable
     public bool IsWriteInProgress(ulong keyHash)
     {
         Stripe stripe = GetStripe(keyHash);
-        lock (stripe.Lock) return stripe.ActiveWrites > 0;
+        using (stripe.Lock.Enter()) return stripe.ActiveWrites > 0;
     }
 
     /// <summary>
@@ -151,7 +151,7 @@ internal sealed class TrackingTable
     public ulong BeginWrite(ulong keyHash, long now, bool isCharged = true)
     {
         Stripe stripe = GetStripe(keyHash);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             stripe.ActiveWrites++;
             ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
@@ -176,7 +176,7 @@ internal sealed class TrackingTable
     public bool TryBeginWrite(ulong keyHash, MonotonicTime time)
     {
         Stripe stripe = GetStripe(keyHash);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             if (!TryCountWriteLocked(keyHash, time)) return false;
             stripe.ActiveWrites++;
@@ -208,7 +208,7 @@ internal sealed class TrackingTable
     public void EndWrite(ulong keyHash, ulong invalidatedHolders)
     {
         Stripe stripe = GetStripe(keyHash);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             stripe.ActiveWrites--;
             ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
@@ -233,7 +233,7 @@ internal sealed class TrackingTable
         ulong holders = 0;
         foreach (Stripe stripe in _stripes)
         {
-            lock (stripe.Lock)
+            using (stripe.Lock.Enter())
             {
                 stripe.ActiveWrites++;
                 foreach (TrackingRecord record in stripe.Records.Values)
@@ -256,7 +256,7 @@ internal sealed class TrackingTable
     {
         foreach (Stripe stripe in _stripes)
         {
-            lock (stripe.Lock)
+            using (stripe.Lock.Enter())
             {
                 stripe.ActiveWrites--;
                 if (invalidatedHolders == 0) continue;
@@ -274,7 +274,7 @@ internal sealed class TrackingTable
     public ulong GetHolders(ulong keyHash, long now)
     {
         Stripe stripe = GetStripe(keyHash);
-        lock (stripe.Lock)
+        using (stripe.Lock.Enter())
         {
             return stripe.Records.GetValueOrDefault(keyHash).GetHolders(now);
         }
@@ -284,7 +284,7 @@ internal sealed class TrackingTable
     public void Sweep(long now)
     {
         Stripe stripe = _stripes[Interlocked.Increment(ref _sweepCursor) & (_stripes.Length - 1)];
-        lock (stripe.Lock) SweepLocked(stripe, now);
+        using (stripe.Lock.Enter()) SweepLocked(stripe, now);
     }
 
     // Returns the stripe (a separately locked part of this table) for a key, selected by the low bits of the key's
@@ -321,9 +321,9 @@ internal sealed class TrackingTable
         Interlocked.Add(ref _count, stripe.Records.Count - countBefore);
     }
 
-    private sealed class Stripe(Lock keyLock)
+    private sealed class Stripe(OrderedLock keyLock)
     {
-        public Lock Lock => keyLock;
+        public OrderedLock Lock => keyLock;
 
         public Dictionary<ulong, TrackingRecord> Records { get; } = [];
 

@@ -23,8 +23,8 @@ internal sealed class GroupMaintenance(
     /// <summary>The number of seconds after which an empty database gives up its guaranteed share of memory.</summary>
     private const int MaxEmptySeconds = 10;
 
-    private readonly Lock _tickLock = new();
     private int _emptySeconds;
+    private bool _isTicking;
 
     public required WatermarkPruner Pruner { private get; init; }
 
@@ -38,7 +38,7 @@ internal sealed class GroupMaintenance(
     /// </summary>
     public void Tick(int maxWork)
     {
-        if (!_tickLock.TryEnter()) return; // Skip this tick if the previous tick is still running.
+        if (Interlocked.Exchange(ref _isTicking, true)) return; // The previous tick is still running.
         try
         {
             // The group's guarantee changes when the node adds or removes another group.
@@ -61,7 +61,7 @@ internal sealed class GroupMaintenance(
         }
         finally
         {
-            _tickLock.Exit();
+            Volatile.Write(ref _isTicking, false);
         }
     }
 

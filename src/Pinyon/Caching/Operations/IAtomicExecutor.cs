@@ -41,6 +41,9 @@ internal interface IAtomicExecutor
 
     void EndClear(ulong id);
 
+    /// <summary>Aborts the transactions of a member that has exited, unless their commit has started here.</summary>
+    void AbortTransactionsOf(string member);
+
     /// <summary>Runs the periodic maintenance.</summary>
     void Tick();
 }

@@ -58,7 +58,7 @@ internal sealed class KeyWriter(
     {
         ref readonly KeySpan key = ref write.Key;
         LoadLease? lease;
-        lock (KeyLocks.GetLock(key.Hash))
+        using (KeyLocks.GetLock(key.Hash).Enter())
         {
             // 1. Check that this node may write the key now, and invalidate this node's own L1 copy.
             if (!TryBeginLocked(write))
@@ -94,7 +94,7 @@ internal sealed class KeyWriter(
     {
         var load = (LoadLeaseWrite)write.Item.Detail!;
         LoadLease? lease;
-        lock (KeyLocks.GetLock(write.Key.Hash))
+        using (KeyLocks.GetLock(write.Key.Hash).Enter())
         {
             write.Status = PeerStatus.NotFound;
             lease = LoadLeases.FindLocked(write.Key);

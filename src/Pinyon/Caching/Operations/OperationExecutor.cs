@@ -202,7 +202,10 @@ internal sealed class OperationExecutor(
         else if (release.ReleasesAllWaiters)
         {
             bool isRemoved;
-            lock (group.KeyLocks.GetLock(key.Hash)) isRemoved = group.LoadResults.RemoveSuperseded(key, release.Token);
+            using (group.KeyLocks.GetLock(key.Hash).Enter())
+            {
+                isRemoved = group.LoadResults.RemoveSuperseded(key, release.Token);
+            }
             if (!isRemoved) return;
 
             group.Events.Observer?.OnChanged(key.Bytes.Span, KeyChange.Loaded);

@@ -239,7 +239,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     {
         if (entry.IsMissing && item.WantsLoadLease)
         {
-            LoadLeaseGrant? lease = group.LoadLeases.TryGrant(item.Key);
+            LoadLeaseGrant? lease = group.LoadLeases.TryGrant(item.Key, request.SendingMember);
             if (lease is not null) group.NearCache?.Invalidator.InvalidateBeforeLoad(item.Key);
             return new PeerResult(PeerStatus.NotFound) { Detail = lease };
         }

@@ -16,7 +16,7 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     // delay, because a read that started under an earlier view may still need them. If this node gets a role in the
     // slot again, or is asked for it as a fallback node, they are dropped at once.
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.DroppedSlots);
     private SlotSet _stored = SlotSet.Empty;
 
     /// <summary>The slots that have entries from a former role, and when the last of those roles ended.</summary>
@@ -30,7 +30,7 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     /// <summary>Sets the slots whose entries are retained. Call it before a view with new slots is published.</summary>
     public void SetStoredSlots(SlotSet stored)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Drop(_leftovers & stored);
             if (!(_stored - stored).IsEmpty) _lastRoleEndedAt = node.Time.Now;
@@ -47,7 +47,7 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     public void OnLoaded(int slot)
     {
         if (Volatile.Read(ref _stored).Contains(slot)) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_loaded.IsEmpty) _firstLoadedAt = node.Time.Now;
             _loaded |= SlotSet.Of([slot]) - _stored;
@@ -58,13 +58,13 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     public void DropLeftovers(int slot)
     {
         if (!Volatile.Read(ref _leftovers).Contains(slot)) return;
-        lock (_lock) _leftovers -= Drop(_leftovers & SlotSet.Of([slot]));
+        using (_lock.Enter()) _leftovers -= Drop(_leftovers & SlotSet.Of([slot]));
     }
 
     /// <summary>Drops the entries whose delay has passed.</summary>
     public void Tick()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             long dueSince = node.Time.Now - (long)views.OldViewTimeout.TotalMilliseconds;
             if (_lastRoleEndedAt <= dueSince) _leftovers -= Drop(_leftovers);

@@ -27,7 +27,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     /// <summary>How long a write usually waits for an unreachable replica before its key is queued.</summary>
     private static readonly TimeSpan QueuingDelay = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<string, Outage> _outages = new(StringComparer.Ordinal);
 
     /// <summary>The number of recorded outages.</summary>
@@ -35,7 +35,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     {
         get
         {
-            lock (_lock) return _outages.Count;
+            using (_lock.Enter()) return _outages.Count;
         }
     }
 
@@ -46,7 +46,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     public string[] FindLostMembers()
     {
         long since = node.Time.Now - ExpirationPolicy.TombstoneLifetime;
-        lock (_lock) return [.. _outages.Where(each => IsLost(each.Value)).Select(each => each.Key)];
+        using (_lock.Enter()) return [.. _outages.Where(each => IsLost(each.Value)).Select(each => each.Key)];
 
         bool IsLost(Outage outage) => outage.EndedAt is null && outage.LostAt > since;
     }
@@ -66,7 +66,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     {
         ulong start = HybridClock.Subtract(node.Clock.Now, MaxDetectionDelay);
         ulong unsentSince = GetUnsentSince(member);
-        lock (_lock)
+        using (_lock.Enter())
         {
             Outage known = FindLocked(member) ?? new Outage();
             ulong missedSince = known.RunId == runId ? Earliest(known.MissedSince, start) : start;
@@ -88,7 +88,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     /// </summary>
     public void End(string member, ulong runId, ulong reportedStart)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Outage? known = FindLocked(member);
             if (known is null && reportedStart == 0) return;
@@ -113,7 +113,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     public void CatchUpIf(string member, Func<bool> hasAllRemovals)
     {
         if (Find(member) is not { MissedSince: not 0, EndedAt: not null } outage || !hasAllRemovals()) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             // The record has changed if another outage began during the check.
             if (FindLocked(member) == outage) SetLocked(member, outage with { MissedSince = 0 });
@@ -123,7 +123,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     /// <summary>Records that this node has sent or queued all of its own writes that a member has missed.</summary>
     public void MarkSent(string member)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (FindLocked(member) is not { UnsentSince: not 0, EndedAt: not null } outage) return;
             SetLocked(member, outage with { UnsentSince = 0, DivergedSince = 0 });
@@ -176,7 +176,7 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
 
     private Outage? Find(string member)
     {
-        lock (_lock) return FindLocked(member);
+        using (_lock.Enter()) return FindLocked(member);
     }
 
     // An outage stays relevant for the tombstone lifetime after its end, which leaves time to exchange all entries.

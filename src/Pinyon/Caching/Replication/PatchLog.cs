@@ -10,7 +10,7 @@ internal sealed class PatchLog(long maxBytes)
     /// <summary>The memory of a logged patch apart from its bytes and its key, assuming a chain of its own.</summary>
     private const int BytesPerPatch = 512;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly ConcurrentDictionary<(string Group, CacheKey Key), Chain> _chains = new();
 
     /// <summary>The chain of each logged patch, oldest patch first.</summary>
@@ -27,7 +27,7 @@ internal sealed class PatchLog(long maxBytes)
     /// <summary>Adds a patch that has given a key the version <paramref name="version"/>.</summary>
     public void Add(string group, in CacheKey key, in PeerPatch patch, ulong version)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isUsed = true;
             if (!_chains.TryGetValue((group, key), out Chain? chain) || chain.Version != patch.BaseVersion)
@@ -61,7 +61,7 @@ internal sealed class PatchLog(long maxBytes)
     public PeerPatch[]? Take(
         string group, in CacheKey key, ulong version, string member, ulong? memberVersion, long maxPatchBytes)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_chains.TryGetValue((group, key), out Chain? chain) || chain.Version != version)
             {

@@ -67,7 +67,7 @@ internal sealed class ReplicaPatcher(
 
         // Wait for a concurrent writer, who changes the entry before logging the patch.
         CacheKey key = write.Key;
-        using Lock.Scope scope = Reader.KeyLocks.GetLock(key.Hash).EnterScope();
+        using Lock.Scope scope = Reader.KeyLocks.GetLock(key.Hash).Enter();
         EntryHeader entry = Reader.Peek(key);
         ulong version = entry.VisibleVersion;
         long maxBytes = Math.Min(entry.Length, PeerPatchChain.MaxBytes);

@@ -124,7 +124,7 @@ internal sealed class ReplicaStore(
     public ulong Reissue(in ReplicaWrite write, ulong conflictingVersion, out ulong previousVersion)
     {
         // A procedure patches the version that it has read, and would take a new version for an eviction.
-        using Lock.Scope scope = reader.KeyLocks.GetLock(write.Key.Hash).EnterScope();
+        using Lock.Scope scope = reader.KeyLocks.GetLock(write.Key.Hash).Enter();
 
         // Issue the version before reading the entry, so that any clear from now on has a higher version.
         previousVersion = write.Version;

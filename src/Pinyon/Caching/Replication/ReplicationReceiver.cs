@@ -36,7 +36,7 @@ internal sealed class ReplicationReceiver(
     // A refused entry is sent again. That also happens while the slot still contains invalidated entries, because the
     // slot's invalidation watermark would hide the incoming entries too.
 
-    private readonly Lock _dropLock = new();
+    private readonly OrderedLock _dropLock = new();
     private (ForgottenRemovals? Removals, Task Completion) _latestDrop = (null, Task.CompletedTask);
 
     /// <summary>Applies one entry that another member has replicated or migrated to this node.</summary>
@@ -113,7 +113,7 @@ internal sealed class ReplicationReceiver(
         var removals = (ForgottenRemovals)request.Items[0].Detail!;
         ulong highestVersion = Math.Max(removals.Version, removals.ReplacedAt);
         Task drop;
-        lock (_dropLock)
+        using (_dropLock.Enter())
         {
             // Counting can take longer than the sender waits, so a repeated request waits for the first one.
             if (removals != _latestDrop.Removals && node.Clock.IsPlausible(highestVersion))

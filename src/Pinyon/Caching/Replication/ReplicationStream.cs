@@ -33,7 +33,7 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
 
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(200);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.ReplicationStream);
     private readonly Dictionary<(IReplicationSource Source, CacheKey Key), ReplicaWrite> _writes = [];
     private readonly Queue<(IReplicationSource Source, CacheKey Key)> _order = [];
     private (SlotSet Slots, TaskCompletionSource Completion)? _flush;
@@ -62,7 +62,7 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     {
         get
         {
-            lock (_lock) return !_isSending && _writes.Count == 0;
+            using (_lock.Enter()) return !_isSending && _writes.Count == 0;
         }
     }
 
@@ -76,7 +76,7 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     /// <summary>Queues keys. The caller may hold a key's lock, because nothing is sent on the caller's stack.</summary>
     public void Mark(IReplicationSource source, params ReadOnlySpan<ReplicaWrite> writes)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (ref readonly ReplicaWrite write in writes) MarkLocked(source, write);
             StartSendingLocked();
@@ -86,25 +86,28 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     /// <summary>Returns the position after the last queued key, for <see cref="HasDelivered"/>.</summary>
     public (int Generation, long Count) GetEnd()
     {
-        lock (_lock) return (_generation, _dequeuedCount + _order.Count);
+        using (_lock.Enter()) return (_generation, _dequeuedCount + _order.Count);
     }
 
     /// <summary>Returns whether the member is known to have answered for all keys before a position.</summary>
     public bool HasDelivered((int Generation, long Count) position)
     {
-        lock (_lock) return IsEmpty || (position.Generation == _generation && position.Count <= _answeredCount);
+        using (_lock.Enter())
+        {
+            return IsEmpty || (position.Generation == _generation && position.Count <= _answeredCount);
+        }
     }
 
     /// <summary>Returns the slot of each queued key.</summary>
     public List<int> GetQueuedSlots()
     {
-        lock (_lock) return [.. _order.Select(queued => queued.Key.Slot)];
+        using (_lock.Enter()) return [.. _order.Select(queued => queued.Key.Slot)];
     }
 
     /// <summary>Stops or resumes sending. A paused stream still queues keys.</summary>
     public void SetPaused(bool isPaused)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isPaused = isPaused;
             StartSendingLocked();
@@ -114,7 +117,7 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     /// <summary>Drops the queued keys.</summary>
     public void Clear()
     {
-        lock (_lock) ClearLocked();
+        using (_lock.Enter()) ClearLocked();
     }
 
     /// <summary>
@@ -123,7 +126,7 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     /// </summary>
     public Task FlushAsync(SlotSet slots)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             // Send these keys first, because their slots are not being served.
             (IReplicationSource, CacheKey)[] order = [.. _order.OrderBy(queued => !slots.Contains(queued.Key.Slot))];
@@ -203,14 +206,14 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
                 IReadOnlyList<ReplicaWrite> refused = await group.Key.SendAsync(member, [.. group]);
                 refusedCount += refused.Count;
                 Mark(group.Key, [.. refused]);
-                lock (_lock) _generation += refused.Count;
+                using (_lock.Enter()) _generation += refused.Count;
             }
         }
         catch (Exception exception)
         {
             // An unexpected failure, such as a full heap, must not stop the stream. A scan replaces the lost batch.
             BackgroundTasks.BackgroundTaskFailed(node.Logger, exception);
-            lock (_lock) onKeysLost();
+            using (_lock.Enter()) onKeysLost();
             return false;
         }
 
@@ -222,7 +225,7 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     {
         List<(IReplicationSource Source, ReplicaWrite Write)> batch = [];
         TaskCompletionSource? flush;
-        lock (_lock)
+        using (_lock.Enter())
         {
             flush = TakeCompletedFlushLocked();
             long bytes = 0;

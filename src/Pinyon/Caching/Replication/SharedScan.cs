@@ -28,7 +28,7 @@ internal sealed class SharedScan(EntryStore store, EntryReader reader, Monotonic
     /// <summary>The estimated memory of a buffered key in bytes, in addition to the key's own bytes.</summary>
     private const int KeyOverheadBytes = 128;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.StoreReader);
     private readonly List<Consumer> _consumers = [];
     private List<Consumer> _stepConsumers = [];
     private ulong _cursor;
@@ -40,19 +40,19 @@ internal sealed class SharedScan(EntryStore store, EntryReader reader, Monotonic
     public Consumer Add(Selector selector)
     {
         var consumer = new Consumer(selector);
-        lock (_lock) _consumers.Add(consumer);
+        using (_lock.Enter()) _consumers.Add(consumer);
         return consumer;
     }
 
     public void Remove(Consumer consumer)
     {
-        lock (_lock) _consumers.Remove(consumer);
+        using (_lock.Enter()) _consumers.Remove(consumer);
     }
 
     /// <summary>Returns the next keys of a consumer, possibly none, or null if its scan is complete.</summary>
     public List<ReplicaWrite>? TakeNext(Consumer consumer)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (consumer.BufferedBytes == 0)
             {

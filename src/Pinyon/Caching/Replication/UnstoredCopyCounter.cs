@@ -15,9 +15,15 @@ internal sealed class UnstoredCopyCounter(GroupOptions options, NodeContext node
     /// <summary>How long the health check reports a problem after the last unstored entry, in milliseconds.</summary>
     public const long ProblemDuration = 600_000;
 
-    private readonly Lock _lock = new();
-    private readonly Cause _noSpace = new(count => NodeLog.CopiesNotStored(node.Logger, count, options.Name));
-    private readonly Cause _tooLarge = new(count => NodeLog.CopiesTooLarge(node.Logger, count, options.Name));
+    private readonly OrderedLock _lock = new();
+
+    // An entry is counted under its key's lock, so the log is written later.
+    private readonly Cause _noSpace =
+        new(count => node.Tasks.Defer(() => NodeLog.CopiesNotStored(node.Logger, count, options.Name)));
+
+    private readonly Cause _tooLarge =
+        new(count => node.Tasks.Defer(() => NodeLog.CopiesTooLarge(node.Logger, count, options.Name)));
+
     private long _total;
 
     /// <summary>The number of unstored entries since this node started.</summary>
@@ -28,7 +34,7 @@ internal sealed class UnstoredCopyCounter(GroupOptions options, NodeContext node
     {
         get
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 long now = node.Time.Now;
                 if (_noSpace.IsRecent(now))
@@ -53,13 +59,13 @@ internal sealed class UnstoredCopyCounter(GroupOptions options, NodeContext node
     {
         if (!isTooLarge && options.EvictionScope.Includes(item.TimeToLive, item.TimeToIdle)) return;
         Interlocked.Increment(ref _total);
-        lock (_lock) (isTooLarge ? _tooLarge : _noSpace).Count(node.Time.Now);
+        using (_lock.Enter()) (isTooLarge ? _tooLarge : _noSpace).Count(node.Time.Now);
     }
 
     /// <summary>Logs the entries that were counted since the last log line, at most once per minute.</summary>
     public void Tick()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _noSpace.LogIfDue(node.Time.Now);
             _tooLarge.LogIfDue(node.Time.Now);

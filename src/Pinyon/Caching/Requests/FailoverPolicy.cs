@@ -100,7 +100,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             .. broken.Except(possiblyRecovered).Select(ProbeBrokenAsync),
         ]);
         if (!await probes.CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, default)) return [];
-        unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, HasExited: false }));
+        unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, RefusesConnections: false }));
         broken.RemoveWhere(link => link.State is LinkState.Down);
         if (unresponsive.Count > 0)
         {

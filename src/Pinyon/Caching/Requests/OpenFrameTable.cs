@@ -15,7 +15,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
 
     // Another thread flushes the table if a caller blocks its ContinuationBatch. Frames are sent under the lock, so
     // that the caller's next request cannot overtake them.
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.OpenFrames);
     private readonly Dictionary<Key, OpenFrame> _frames = [];
     private KeyFilter _writtenKeys;
 
@@ -49,7 +49,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
 
     public void Flush()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             OpenFrame[] frames = [.. _frames.Values];
             _frames.Clear();
@@ -68,7 +68,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
     {
         FramedCall call = batch.Call;
         var key = new Key(call.Router, batch.Owner, batch.Replicas, call.Operation, call.ProcedureName);
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_frames.TryGetValue(key, out OpenFrame? previous) && previous.TryAdd(batch)) return;
 

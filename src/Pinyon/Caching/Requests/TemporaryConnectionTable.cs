@@ -9,13 +9,13 @@ namespace Pinyon.Requests;
 /// </summary>
 internal sealed class TemporaryConnectionTable(ViewPublisher views)
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<Member, (IPeer Peer, int Users)> _connections = [];
 
     /// <summary>Returns the connection to a member. Call <see cref="Release"/> when the request has ended.</summary>
     public IPeer Acquire(Member member)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_connections.TryGetValue(member, out var connection)) connection.Peer = views.Connect(member);
             _connections[member] = connection with { Users = connection.Users + 1 };
@@ -26,7 +26,7 @@ internal sealed class TemporaryConnectionTable(ViewPublisher views)
     public void Release(Member member)
     {
         (IPeer Peer, int Users) connection;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _connections.Remove(member, out connection);
             if (--connection.Users > 0) _connections[member] = connection;

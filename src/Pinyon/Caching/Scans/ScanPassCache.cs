@@ -9,19 +9,19 @@ internal sealed class ScanPassCache
     /// <summary>The maximum number of passes, of up to 4 KB each. A stable cluster has two per member.</summary>
     public const int Capacity = 512;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly OrderedDictionary<uint, ScanPass> _passes = [];
 
     public ScanPass? Find(uint id)
     {
-        lock (_lock) return _passes.GetValueOrDefault(id);
+        using (_lock.Enter()) return _passes.GetValueOrDefault(id);
     }
 
     /// <summary>Stores a pass, and returns its ID.</summary>
     public uint Add(ScanPass pass)
     {
         uint id = pass.ComputeId();
-        lock (_lock)
+        using (_lock.Enter())
         {
             _passes[id] = pass;
             if (_passes.Count > Capacity) _passes.RemoveAt(0);

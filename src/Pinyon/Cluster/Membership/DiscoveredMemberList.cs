@@ -29,7 +29,7 @@ internal sealed class DiscoveredMemberList(
     private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal) { [self.Name] = self };
     private readonly MutableMembership _published = new([self]);
     private readonly BackgroundTasks _tasks = new(logger);
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private bool _isSeparated;
 
     /// <inheritdoc/>
@@ -49,7 +49,7 @@ internal sealed class DiscoveredMemberList(
         foreach (Member member in listed) byName[member.Name] = member;
 
         List<Member> dropped = [];
-        lock (_lock)
+        using (_lock.Enter())
         {
             foreach (string name in _members.Keys.Union(byName.Keys).Where(name => name != self.Name).ToList())
             {
@@ -80,7 +80,7 @@ internal sealed class DiscoveredMemberList(
     /// </summary>
     public void Leave()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_members.Count > 1 && _members.Remove(self.Name)) Publish();
         }
@@ -89,7 +89,7 @@ internal sealed class DiscoveredMemberList(
     /// <summary>Sets whether the published list contains only this node, as during a name conflict.</summary>
     public void SetSeparated(bool isSeparated)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isSeparated = isSeparated;
             Publish();
@@ -116,7 +116,7 @@ internal sealed class DiscoveredMemberList(
             await Task.Delay(probeInterval, time, _tasks.Stopping);
         }
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!IsCurrent(suspect)) return;
             _members.Remove(suspect.Name);
@@ -146,7 +146,7 @@ internal sealed class DiscoveredMemberList(
 
     private bool IsCurrent(Member member)
     {
-        lock (_lock) return ReferenceEquals(_members.GetValueOrDefault(member.Name), member);
+        using (_lock.Enter()) return ReferenceEquals(_members.GetValueOrDefault(member.Name), member);
     }
 
     private void Publish()

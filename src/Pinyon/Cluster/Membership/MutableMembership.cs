@@ -18,7 +18,7 @@ namespace Pinyon.Membership;
 /// <param name="members">The initial members, in any order.</param>
 public sealed class MutableMembership(IEnumerable<Member> members) : IMembershipProvider
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private MembershipSnapshot _current = new(members);
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -36,7 +36,7 @@ public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
     {
         ArgumentNullException.ThrowIfNull(snapshot);
         TaskCompletionSource changed;
-        lock (_lock)
+        using (_lock.Enter())
         {
             Volatile.Write(ref _current, snapshot);
             changed = _changed;
@@ -55,7 +55,7 @@ public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
         {
             Task changed;
             MembershipSnapshot current;
-            lock (_lock) (current, changed) = (_current, _changed.Task);
+            using (_lock.Enter()) (current, changed) = (_current, _changed.Task);
             if (current != last)
             {
                 yield return last = current;

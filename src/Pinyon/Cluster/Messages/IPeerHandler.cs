@@ -26,6 +26,11 @@ internal interface IPeerHandler
     {
     }
 
+    /// <summary>Registers a member's connection. Dispose the result when no more requests are read from it.</summary>
+    /// <param name="name">The name in the member's hello.</param>
+    /// <param name="test">Writes a ping to the connection, which closes it if its other end has vanished.</param>
+    IDisposable? AcceptMember(string name, Action test) => null;
+
     /// <summary>Registers the connection of a client.</summary>
     /// <param name="name">The client's name.</param>
     /// <param name="client">Sends requests to the client over that connection. Disposing it closes the latter.</param>

@@ -30,6 +30,12 @@ internal sealed record PeerRequest(
     /// </summary>
     public TimeSpan BudgetTimeout { get; set; }
 
+    /// <summary>
+    /// The name of the member on whose connection the request arrived, or null for a client or this node. Set by the
+    /// transport that received the request.
+    /// </summary>
+    public string? SendingMember { get; set; }
+
     /// <summary>On the node that sends a <see cref="SharedFrame"/>: the frame's sender. Otherwise null.</summary>
     public IFrameSender? FrameSender { get; init; }
 

@@ -14,7 +14,7 @@ internal sealed class GrantedReadLease
     // an invalidation, the next grant has a new number, which ends all earlier copies. This is a volume lease (Yin,
     // Alvisi, Dahlin and Lin, IEEE TKDE 1999).
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     /// <summary>The lease number, or 0 if the next grant must have a new one.</summary>
     private ulong _number;
@@ -69,7 +69,7 @@ internal sealed class GrantedReadLease
     /// </returns>
     public ReadLeaseGrant GrantOrRenew(long now, ulong newNumber)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isRetired) return default;
             if (IsInCooldown(now)) return default;
@@ -91,7 +91,7 @@ internal sealed class GrantedReadLease
     /// </summary>
     public ulong GetGrantableNumber(long now)
     {
-        lock (_lock) return now < _expiresAt && !_isRetired ? _number : 0;
+        using (_lock.Enter()) return now < _expiresAt && !_isRetired ? _number : 0;
     }
 
     /// <summary>
@@ -99,7 +99,7 @@ internal sealed class GrantedReadLease
     /// </summary>
     public bool IsActive(long now)
     {
-        lock (_lock) return now < _expiresAt;
+        using (_lock.Enter()) return now < _expiresAt;
     }
 
     /// <summary>Returns true if the holder gets no lease, because a write has recently had to wait for it.</summary>
@@ -114,7 +114,7 @@ internal sealed class GrantedReadLease
     /// </summary>
     public bool TryBeginInvalidation(long now)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (now >= _expiresAt && _number == 0) return false;
             _unconfirmedInvalidations++;
@@ -126,7 +126,7 @@ internal sealed class GrantedReadLease
     /// <summary>Records the outcome of an invalidation. After a failure, the next grant ends all copies.</summary>
     public void EndInvalidation(bool isConfirmed)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _unconfirmedInvalidations--;
             if (!isConfirmed) _number = 0;
@@ -139,13 +139,13 @@ internal sealed class GrantedReadLease
     /// </summary>
     public void Retire()
     {
-        lock (_lock) _isRetired = true;
+        using (_lock.Enter()) _isRetired = true;
     }
 
     /// <summary>Ends the read lease for good, because its holder has stopped using it.</summary>
     public void Release()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _isRetired = true;
             _expiresAt = 0;
@@ -158,7 +158,7 @@ internal sealed class GrantedReadLease
     /// <returns>The monotonic time at which the lease expires, in milliseconds.</returns>
     public long StopRenewing()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _number = 0;
             Atomic.Raise(ref _refusedUntil.Value, _expiresAt + ReadLeaseTimes.Cooldown);

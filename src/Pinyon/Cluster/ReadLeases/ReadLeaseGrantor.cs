@@ -13,7 +13,7 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     // that identified the member in TrackingTable can be given to another member. If that bit is still set for some
     // keys, the new member receives unnecessary invalidations, which is harmless.
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private GrantedReadLease[] _leases = [];
 
     /// <summary>
@@ -27,7 +27,7 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     /// </summary>
     public GrantedReadLease Add(string holderName, bool isClient = false)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             long now = time.Now;
             GrantedReadLease[] retained = Array.FindAll(_leases, lease => lease.Link is not { IsClosed: true }

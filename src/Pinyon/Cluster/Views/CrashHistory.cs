@@ -19,13 +19,13 @@ internal sealed class CrashHistory
     /// <summary>How long a crash counts. Kubernetes delays each restart by up to five minutes.</summary>
     public static readonly TimeSpan Window = TimeSpan.FromMinutes(20);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<string, MemberRun> _members = new(StringComparer.Ordinal);
 
     /// <summary>Records which process of a member is running, and whether it is leaving gracefully.</summary>
     public void Record(string member, ulong runId, bool isLeaving, long now)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             Crash[] crashes = _members.TryGetValue(member, out MemberRun known) ? known.GetCrashes(runId, now) : [];
             _members[member] = new MemberRun(runId, isLeaving, now, crashes);
@@ -37,7 +37,7 @@ internal sealed class CrashHistory
     public Dictionary<string, int> FindCrashLoops(long now)
     {
         long since = now - (long)Window.TotalMilliseconds;
-        lock (_lock)
+        using (_lock.Enter())
         {
             return _members
                 .Select(each => KeyValuePair.Create(each.Key, each.Value.Crashes.Count(crash => crash.Time > since)))

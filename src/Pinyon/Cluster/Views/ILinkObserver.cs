@@ -15,4 +15,9 @@ internal interface ILinkObserver
 
     /// <summary>Called when a member becomes unreachable.</summary>
     void OnLinkDown(MemberLink link, PeerException reason);
+
+    /// <summary>Called once when <see cref="MemberLink.HasExited"/> becomes true for a member that is down.</summary>
+    void OnMemberExited(MemberLink link)
+    {
+    }
 }

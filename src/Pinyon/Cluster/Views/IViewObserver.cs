@@ -33,4 +33,9 @@ internal interface IViewObserver
     void OnLinkChanged(MemberLink link)
     {
     }
+
+    /// <inheritdoc cref="ILinkObserver.OnMemberExited"/>
+    void OnMemberExited(MemberLink link)
+    {
+    }
 }

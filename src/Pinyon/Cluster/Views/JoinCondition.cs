@@ -239,7 +239,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
 
     // Only the nodes that this node contacts are heard. Otherwise anyone could keep it unready by connecting to it.
     private IEnumerable<HostPort> ListAddresses() => views.Current.Links
-        .OrderBy(link => link.HasExited)
+        .OrderBy(link => link.RefusesConnections)
         .Select(link => link.Member.Address)
         .Concat(Discovery.ContactAddresses);
 

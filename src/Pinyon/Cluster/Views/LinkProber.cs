@@ -20,7 +20,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
 
     private static readonly TimeSpan MaxInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private Task<bool> _currentPing = Task.FromResult(false);
     private Task<bool>? _followUpPing;
     private int _generation;
@@ -34,7 +34,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     /// <returns>True if the member is reachable.</returns>
     public Task<bool> ProbeAsync()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (!_currentPing.IsCompleted) return _followUpPing ??= ProbeAgainAsync(_currentPing);
             return _currentPing = PingAsync();
@@ -45,9 +45,10 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     // started before the caller asked, and the member may have failed since answering it.
     private async Task<bool> ProbeAgainAsync(Task<bool> previousPing)
     {
+        await IoThread.LeaveAsync(); // Leave the caller's lock, so that this task is stored before it is cleared.
         bool isReachable = await previousPing;
         Task<bool> ping;
-        lock (_lock)
+        using (_lock.Enter())
         {
             _followUpPing = null;
             if (isReachable) _currentPing = PingAsync();
@@ -84,7 +85,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
 
     private async Task<bool> PingAsync()
     {
-        // Yield, so that the ping does not run synchronously in the caller, which may be a connection that is closing.
+        // Leave this prober's lock and the caller, which may hold locks too, or be a connection that is closing.
         await IoThread.LeaveAsync();
         return !link.IsClosed && await link.PingAsync(PingTimeout);
     }

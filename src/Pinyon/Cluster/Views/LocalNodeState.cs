@@ -16,6 +16,8 @@ internal sealed class LocalNodeState(NodeContext node)
 
     public LocalHealth Health { get; } = new(new MonotonicTime(node.TimeProvider));
 
+    public InboundConnectionTable InboundConnections { get; } = new();
+
     /// <inheritdoc cref="PinyonNodeOptions.HasLocalCache"/>
     public bool HasLocalCache { get; init; } = true;
 

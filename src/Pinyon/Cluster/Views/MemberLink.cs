@@ -36,6 +36,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
     private ulong _implausibleClock;
+    private bool _isExitReported;
     private volatile bool _isClosed;
     private volatile bool _hasUndecodableStatus;
     private volatile SlotStatus? _status;
@@ -129,14 +130,18 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
         _localState.Health.GracePeriod
         + (_status is null && !_node.IsClient ? FirstContactGracePeriod : TimeSpan.Zero);
 
-    /// <summary>
-    /// Whether the member is down because it no longer listens at its address, so its process has exited.
-    /// </summary>
-    public bool HasExited =>
+    /// <summary>Whether the member is down because its address refuses connections.</summary>
+    public bool RefusesConnections =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
     /// <summary>The latest failure that has marked the member as down, or null.</summary>
     public PeerException? LastFailure => Volatile.Read(ref _lastFailure);
+
+    /// <summary>
+    /// Whether the member's process has exited: its address refuses connections, and its own connections to this node
+    /// have closed, so none of its requests can still arrive.
+    /// </summary>
+    public bool HasExited => RefusesConnections && !_localState.InboundConnections.HasAny(Member.Name);
 
     /// <summary>A sentence that says why the member and this node cannot understand each other, or null.</summary>
     public string? Incompatibility => Volatile.Read(ref _lastFailure) is { } failure && State is LinkState.Down
@@ -152,7 +157,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
 
     /// <summary>Whether the member is down only because it has not started or joined yet.</summary>
     public bool IsStarting => State is LinkState.Down
-        && (Volatile.Read(ref _lastFailure) is { IsStarting: true } || (HasExited && _status is null));
+        && (Volatile.Read(ref _lastFailure) is { IsStarting: true } || (RefusesConnections && _status is null));
 
     /// <summary>
     /// Whether the link has been retired or closed, typically because the member left the cluster. Calls already in
@@ -201,6 +206,13 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     /// <summary>Starts <see cref="ProbeAsync"/> in the background.</summary>
     public void StartProbe() => _node.Tasks.Observe(ProbeAsync());
 
+    /// <summary>Finds out whether the member has exited, after its last connection to this node has closed.</summary>
+    public void OnInboundClosed()
+    {
+        if (RefusesConnections) CheckExit();
+        else if (!_isClosed && !IsLeaving && !_localState.IsLeaving) StartProbe();
+    }
+
     /// <summary>Sends a ping beside the running one. Any reply opens the link.</summary>
     public void SendExtraPing() => _node.Tasks.Observe(
         TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout + _localState.Health.GracePeriod));
@@ -226,6 +238,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     public ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
+        LockOrder.AssertNoneHeld();
         if (State is LinkState.Down)
         {
             // A member that recovers contacts the other members, but not the clients.
@@ -325,6 +338,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     /// </returns>
     public async Task<bool> PingAsync(TimeSpan timeout)
     {
+        LockOrder.AssertNoneHeld();
         TimeProvider time = _node.TimeProvider;
         long startedAt = time.GetTimestamp();
         SlotStatus? initialStatus = _status;
@@ -390,6 +404,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     /// <returns>True if the member replied, even if it has not joined the cluster yet.</returns>
     public async Task<bool> TrySendAsync(PeerRequest request, TimeSpan timeout)
     {
+        LockOrder.AssertNoneHeld();
         try
         {
             await _peer.SendAsync(request, timeout, CancellationToken.None);
@@ -517,6 +532,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     private void MarkOpen()
     {
         Volatile.Write(ref _cutOffUntil, 0);
+        Volatile.Write(ref _isExitReported, false);
         if (Interlocked.Exchange(ref _state, (int)LinkState.Open) != (int)LinkState.Open && !_isClosed)
         {
             _observer.OnLinkOpened(this, Volatile.Read(ref _hello));
@@ -551,6 +567,18 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
             _observer.OnLinkDown(this, reason);
             _node.Tasks.Observe(_prober.ProbeUntilRecoveredAsync());
         }
+
+        // A new process that has started and exited again has another exit.
+        if (reason.IsStarting) Volatile.Write(ref _isExitReported, false);
+        if (reason.IsConnectionRefused) CheckExit();
+    }
+
+    // Reports an exit once. A connection that the member's host has forgotten closes only when it is written to.
+    private void CheckExit()
+    {
+        if (_isClosed) return;
+        if (!HasExited) _localState.InboundConnections.Test(Member.Name);
+        else if (!Interlocked.Exchange(ref _isExitReported, true)) _observer.OnMemberExited(this);
     }
 
     private PeerException CreateDownException()

@@ -35,7 +35,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     /// <summary>An upper bound on the duration of a start, each of whose steps has its own timeout.</summary>
     private static readonly TimeSpan MaxStartDuration = TimeSpan.FromSeconds(30);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private volatile State _state = new(start is null ? NodePhase.Serving : NodePhase.Starting);
     private volatile TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private string? _cutOffReason;
@@ -70,7 +70,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     {
         get
         {
-            lock (_lock) return IsOpen ? Task.CompletedTask : ResumeOnCallerContextAsync(_opened.Task);
+            using (_lock.Enter()) return IsOpen ? Task.CompletedTask : ResumeOnCallerContextAsync(_opened.Task);
         }
     }
 
@@ -90,19 +90,19 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     /// <summary>Records that the member has joined, or that the client reaches a server.</summary>
     public void BecomeConnected()
     {
-        lock (_lock) BecomeLocked(_cutOffReason is null ? NodePhase.Serving : NodePhase.CutOff, _cutOffReason);
+        using (_lock.Enter()) BecomeLocked(_cutOffReason is null ? NodePhase.Serving : NodePhase.CutOff, _cutOffReason);
     }
 
     /// <summary>Records that the member cannot join yet, or that the client reaches no server.</summary>
     public void BecomeBlocked(string obstacle)
     {
-        lock (_lock) BecomeLocked(IsClient ? NodePhase.Reconnecting : NodePhase.Waiting, obstacle);
+        using (_lock.Enter()) BecomeLocked(IsClient ? NodePhase.Reconnecting : NodePhase.Waiting, obstacle);
     }
 
     /// <summary>Records why the member is cut off, or with null that it is not. It applies from the join on.</summary>
     public void SetCutOff(string? reason)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (reason == _cutOffReason) return;
             _cutOffReason = reason;

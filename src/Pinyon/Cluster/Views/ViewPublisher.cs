@@ -61,7 +61,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private readonly ReadLeaseCounters _leaseCounters = new();
     private readonly CancellationTokenSource _disposed = new();
     private readonly List<(MemberLink Link, long RetiredAt)> _retiredLinks = [];
-    private readonly Lock _retiredLinksLock = new();
+    private readonly OrderedLock _retiredLinksLock = new();
     private readonly SemaphoreSlim _changeLock = new(1);
     private readonly RestartTracker _restarts = new();
     private IReadOnlyList<IViewObserver> _observers = [];
@@ -155,7 +155,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     {
         get
         {
-            lock (_retiredLinksLock) return _retiredLinks.Count;
+            using (_retiredLinksLock.Enter()) return _retiredLinks.Count;
         }
     }
 
@@ -167,7 +167,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     {
         get
         {
-            lock (_retiredLinksLock)
+            using (_retiredLinksLock.Enter())
             {
                 return [.. Current.Links, .. RetiredLinks.Where(link => link.State is not LinkState.Down)];
             }
@@ -224,6 +224,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         NotifyLinkChanged(link);
     }
 
+    void ILinkObserver.OnMemberExited(MemberLink link)
+    {
+        foreach (IViewObserver observer in _observers) observer.OnMemberExited(link);
+    }
+
     private void NotifyLinkChanged(MemberLink link)
     {
         foreach (IViewObserver observer in _observers) observer.OnLinkChanged(link);
@@ -262,7 +267,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         await _watchTask.WaitAsync(ShutdownTimeout, _node.TimeProvider).ConfigureAwait(SuppressExceptions);
         if (!_watchTask.IsCompleted) NodeLog.MembershipStopTimedOut(_node.Logger, ShutdownTimeout);
         MemberLink[] links;
-        lock (_retiredLinksLock) links = [.. Current.Links, .. RetiredLinks];
+        using (_retiredLinksLock.Enter()) links = [.. Current.Links, .. RetiredLinks];
         Array.ForEach(links, link => link.Retire());
         Array.ForEach(links, link => link.Close());
     }
@@ -461,7 +466,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         SlotSet movedSlots = after.GetSlotsMovedSince(before);
         // Add the departed members to the retired links before publishing the view that omits them. Clears and tag
         // removals go to both sets of links, so they never miss a departed member that still serves slots.
-        lock (_retiredLinksLock) _retiredLinks.AddRange(departed.Select(link => (link, _node.Time.Now)));
+        using (_retiredLinksLock.Enter()) _retiredLinks.AddRange(departed.Select(link => (link, _node.Time.Now)));
 
         // SlotWriteBarrier requires a full fence between publishing the view and counting the writes in progress.
         Interlocked.Exchange(ref _current, after);
@@ -492,7 +497,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     public void Tick()
     {
         (MemberLink Link, long RetiredAt)[] due;
-        lock (_retiredLinksLock)
+        using (_retiredLinksLock.Enter())
         {
             if (_retiredLinks.Count == 0) return;
             long retiredBefore = _node.Time.Now - (long)OldViewTimeout.TotalMilliseconds;

@@ -15,6 +15,7 @@ internal sealed class ClientNodeRequestHandler(
     /// <summary>The number of published messages that are remembered, because every member passes each on.</summary>
     private const int MaxRecentMessages = PubSubService.MaxConcurrentMessages;
 
+    private readonly OrderedLock _deliveriesLock = new();
     private readonly Dictionary<(string Sender, ulong Clock), Task> _deliveries = [];
     private readonly Queue<(string Sender, ulong Clock)> _recentMessages = [];
 
@@ -76,12 +77,18 @@ internal sealed class ClientNodeRequestHandler(
         // The publisher has notified its own subscribers.
         if (request.Header.Sender == node.Self!.Name) return Task.CompletedTask;
         (string, ulong) id = (request.Header.Sender, request.Header.Clock);
-        lock (_deliveries)
+        using (_deliveriesLock.Enter())
         {
             if (_deliveries.TryGetValue(id, out Task? delivery)) return delivery;
             if (_recentMessages.Count == MaxRecentMessages) _deliveries.Remove(_recentMessages.Dequeue());
             _recentMessages.Enqueue(id);
-            return _deliveries[id] = channels.ReceiveAsync(request.Items[0]).AsTask();
+            return _deliveries[id] = DeliverAsync();
+        }
+
+        async Task DeliverAsync()
+        {
+            await IoThread.LeaveAsync(); // Leave the lock, because subscribers are the application's code.
+            await channels.ReceiveAsync(request.Items[0]);
         }
     }
 }

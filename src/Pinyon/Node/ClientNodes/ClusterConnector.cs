@@ -49,7 +49,7 @@ internal sealed class ClusterConnector(
 
     private readonly ForwardSelector _forwards = new(discovery, node);
     private readonly ConditionalWeakTable<MemberLink, ServerState> _servers = [];
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private Task? _refresh;
     private Task _update = Task.CompletedTask;
     private long _refreshedAt;
@@ -93,7 +93,7 @@ internal sealed class ClusterConnector(
 
     public Task RefreshAsync()
     {
-        lock (_lock) return _refresh = _refresh is { IsCompleted: false } ? _refresh : RunRefreshAsync();
+        using (_lock.Enter()) return _refresh = _refresh is { IsCompleted: false } ? _refresh : RunRefreshAsync();
     }
 
     public Member ApplyForward(Member member) => _forwards.Apply(member);
@@ -109,7 +109,7 @@ internal sealed class ClusterConnector(
     /// </summary>
     public Task CatchUpAsync()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool wasFrozen = HasPassed(2 * RetryInterval, _runningAt);
             _runningAt = node.Time.Now;
@@ -182,7 +182,7 @@ internal sealed class ClusterConnector(
     // Returns the latest search. It runs apart from the refresh, for which requests may wait.
     private Task SearchForwardsIfDueAsync()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isRecent = _forwardSearchAt is { } startedAt && !HasPassed(ForwardSearchInterval, startedAt);
             if (isRecent || !_forwardSearch.IsCompleted) return _forwardSearch;
@@ -244,7 +244,7 @@ internal sealed class ClusterConnector(
 
     private Task RecordAsync(MemberLink link, ServerState server, Topology topology)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (server.Topology?.Clock > topology.Clock) return Task.CompletedTask;
             server.Topology = topology;
@@ -257,7 +257,7 @@ internal sealed class ClusterConnector(
     // Publishes the topology that the members agree on, or else the discovered one. Updates run one at a time.
     private Task UpdateViewAsync(Topology? discovered)
     {
-        lock (_lock) return _update = UpdateAsync(_update);
+        using (_lock.Enter()) return _update = UpdateAsync(_update);
 
         async Task UpdateAsync(Task previous)
         {

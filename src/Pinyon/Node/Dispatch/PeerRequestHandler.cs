@@ -57,6 +57,9 @@ internal sealed class PeerRequestHandler(
         groups.FindOrCreate(watermarks.Group)?.Invalidator.Raise(watermarks);
     }
 
+    public IDisposable AcceptMember(string name, Action test) =>
+        views.LocalState.InboundConnections.Add(name, test, () => views.Current.FindLink(name)?.OnInboundClosed());
+
     public IClientNodeSession AcceptClient(string name, IPeer client) =>
         new ClientNodeSession(this, views.Clients, views.Clients.Add(name, client));
 

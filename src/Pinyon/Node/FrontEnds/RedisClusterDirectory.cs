@@ -26,7 +26,7 @@ internal sealed class RedisClusterDirectory(ViewPublisher views, ReportCollector
 
     private readonly ConditionalWeakTable<MemberLink, ClusterPortLookup> _members = new();
     private readonly TimeProvider _time = node.TimeProvider;
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private volatile OwnPort? _ownPort;
     private Task? _refresh;
     private long _refreshedAt;
@@ -85,7 +85,7 @@ internal sealed class RedisClusterDirectory(ViewPublisher views, ReportCollector
     /// </summary>
     public Task RefreshAsync()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_refresh is not null && _time.GetElapsedTime(_refreshedAt) < RefreshInterval) return _refresh;
             _refreshedAt = _time.GetTimestamp();

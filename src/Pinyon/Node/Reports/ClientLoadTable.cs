@@ -22,7 +22,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
     // No client reaches this count, and the rows of all members can be added without overflow.
     private const long MaxCount = 1L << 44;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly HashSet<TrackedConnection> _connections = [];
     private Dictionary<(string Protocol, string Name), (ClientUsage Usage, long Rank)> _current = [];
     private ClientLoad[] _previous = [];
@@ -56,7 +56,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
     public void Record(string protocol, string? name, ClientUsage usage)
     {
         var key = (protocol, name?[..Math.Min(name.Length, MaxNameLength)] ?? Others);
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (usage.Requests == 0 && !_current.ContainsKey(key)) return;
             AddLocked(key, usage);
@@ -71,7 +71,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
     public IDisposable Track(string protocol, Func<string?> getName, Func<ClientUsage> getTotals)
     {
         var connection = new TrackedConnection(this, protocol, getName, getTotals);
-        lock (_lock) _connections.Add(connection);
+        using (_lock.Enter()) _connections.Add(connection);
         return connection;
     }
 
@@ -80,13 +80,13 @@ internal sealed class ClientLoadTable(HybridClock clock)
     {
         // Take the lock for one connection at a time, because HTTP and gRPC requests need it too.
         TrackedConnection[] connections;
-        lock (_lock) connections = [.. _connections];
+        using (_lock.Enter()) connections = [.. _connections];
         foreach (TrackedConnection connection in connections)
         {
-            lock (_lock) connection.PollLocked();
+            using (_lock.Enter()) connection.PollLocked();
         }
 
-        lock (_lock)
+        using (_lock.Enter())
         {
             long minute = GroupAnalyzer.GetMinuteNumber(clock);
             if (minute == _minute) return;
@@ -102,7 +102,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
     public ClientLoad[] GetRows()
     {
         Tick();
-        lock (_lock) return Merge([.. _previous, .. GetCurrentLocked()], MaxRows / 2);
+        using (_lock.Enter()) return Merge([.. _previous, .. GetCurrentLocked()], MaxRows / 2);
     }
 
     // A socket that accepts both IP versions reports an IPv4 address with this prefix.
@@ -145,7 +145,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
 
         public void Dispose()
         {
-            lock (table._lock)
+            using (table._lock.Enter())
             {
                 if (table._connections.Remove(this)) PollLocked();
             }

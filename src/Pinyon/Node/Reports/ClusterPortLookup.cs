@@ -11,7 +11,7 @@ internal sealed class ClusterPortLookup(MemberLink link, ReportCollector reports
     /// <summary>The delay before a member is asked again if it did not answer, or has not opened its port.</summary>
     public static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private volatile Answer? _answer;
     private Task _request = Task.CompletedTask;
 
@@ -25,7 +25,7 @@ internal sealed class ClusterPortLookup(MemberLink link, ReportCollector reports
     {
         bool isFresh = Current is { } answer && time.GetElapsedTime(answer.ReceivedAt) < answer.ValidFor;
         if (isFresh) return Task.CompletedTask;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_request.IsCompleted) _request = AskAsync();
             return _request;

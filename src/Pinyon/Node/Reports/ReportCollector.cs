@@ -18,7 +18,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
     /// <summary>How long to wait for a member's report. A diagnosis also waits for the member's pings.</summary>
     public static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
 
     private readonly Dictionary<ReportKind, Task<ClusterReport>> _running = [];
 
@@ -76,7 +76,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
 
     private Task<ClusterReport> JoinCollectionAsync(ReportKind kind)
     {
-        lock (_lock) return _running.GetValueOrDefault(kind) ?? (_running[kind] = RunCollectionAsync(kind));
+        using (_lock.Enter()) return _running.GetValueOrDefault(kind) ?? (_running[kind] = RunCollectionAsync(kind));
     }
 
     private async Task<ClusterReport> RunCollectionAsync(ReportKind kind)
@@ -115,7 +115,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
         }
         finally
         {
-            lock (_lock) _running.Remove(kind);
+            using (_lock.Enter()) _running.Remove(kind);
         }
     }
 

@@ -10,11 +10,15 @@ internal sealed class StuckThreadMonitor(WorkerPool workers)
 
     private ImmutableHashSet<IoThreadGroup> _groups = [];
 
+    /// <summary>Decides when a stuck tick or I/O thread makes the node useless.</summary>
+    public StallWatchdog Watchdog { get; } = new();
+
     /// <summary>A description of a stuck thread, or null.</summary>
     public string? Problem
     {
         get
         {
+            if (Watchdog.Problem is { } stalled) return stalled;
             if (_groups.FirstOrDefault(static group => group.LongestTurn > Timeout) is { } stuck)
             {
                 return $"The thread '{stuck.Name}' is stuck, so its connections get no replies.";
@@ -25,5 +29,9 @@ internal sealed class StuckThreadMonitor(WorkerPool workers)
     }
 
     /// <summary>Adds the threads that serve some of the node's connections.</summary>
-    public void Watch(IoThreadGroup group) => ImmutableInterlocked.Update(ref _groups, all => all.Add(group));
+    public void Watch(IoThreadGroup group)
+    {
+        if (!ImmutableInterlocked.Update(ref _groups, all => all.Add(group))) return;
+        foreach (IoThread thread in group.Threads) Watchdog.Watch(group.Name, () => thread.TurnStartedAt);
+    }
 }

@@ -17,7 +17,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// <summary>How long a stream keeps its pin although others wait, and how long a reader waits for a pin.</summary>
     public static readonly TimeSpan GracePeriod = TimeSpan.FromMilliseconds(500);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly LinkedList<PinnedValueStream> _pinned = [];
 
     /// <summary>The queue of callers that are waiting to pin a value.</summary>
@@ -40,7 +40,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
             // closed. Setting the callback needs no lock, because no other thread has the stream yet.
             stream.Closed = OnStreamClosed;
             stream.PinnedAt = time.GetTimestamp();
-            lock (_lock) stream.ListNode = _pinned.AddLast(stream);
+            using (_lock.Enter()) stream.ListNode = _pinned.AddLast(stream);
             return value;
         }
 
@@ -137,7 +137,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     private bool UnpinOldest(TimeSpan minAge)
     {
         PinnedValueStream? oldest;
-        lock (_lock)
+        using (_lock.Enter())
         {
             oldest = _pinned.First?.Value;
             if (oldest is null || time.GetElapsedTime(oldest.PinnedAt) < minAge) return false;
@@ -150,7 +150,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
 
     private void OnStreamClosed(PinnedValueStream stream)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (stream.ListNode?.List is not null) _pinned.Remove(stream.ListNode);
         }

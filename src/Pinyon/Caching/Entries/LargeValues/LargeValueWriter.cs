@@ -19,7 +19,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
 
     private static readonly TimeSpan RateGracePeriod = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly List<IncomingValue> _transfers = [];
 
     /// <summary>The queue of callers that are waiting for store memory to receive a value.</summary>
@@ -63,7 +63,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
         if (uncommitted is null) return (null, status);
 
         using var transfer = new IncomingValue(uncommitted, time.GetTimestamp(), cancellationToken);
-        lock (_lock) _transfers.Add(transfer);
+        using (_lock.Enter()) _transfers.Add(transfer);
         try
         {
             uncommitted.Append(prefix.Span);
@@ -82,7 +82,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
         }
         finally
         {
-            lock (_lock) _transfers.Remove(transfer);
+            using (_lock.Enter()) _transfers.Remove(transfer);
         }
 
         bool TryReserveAgain()
@@ -115,7 +115,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
 
     private void AbortSlowTransfer()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _transfers
                 .Find(each => !each.IsAborted && time.GetElapsedTime(each.StartedAt) > RateGracePeriod

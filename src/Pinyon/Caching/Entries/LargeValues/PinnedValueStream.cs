@@ -20,7 +20,7 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     /// </summary>
     private const int MaxUnpinnedReadBytes = 64 << 10;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.StoreReader);
     private EntryPin? _pin;
     private int _segmentIndex;
     private long _segmentOffset; // The total length of the pinned segments before the current segment, in bytes.
@@ -49,7 +49,7 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     /// </summary>
     public void Unpin()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _pin?.Dispose();
             _pin = null;
@@ -60,7 +60,7 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     {
         // Hold the lock while copying, because a disconnecting client can dispose the stream and unpin the memory from
         // another thread.
-        lock (_lock)
+        using (_lock.Enter())
         {
             ObjectDisposedException.ThrowIf(_isClosed, this);
             return new(_pin is null ? ReadUnpinned(destination.Span) : ReadPinned(_pin, destination));
@@ -70,7 +70,7 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     protected override void Dispose(bool disposing)
     {
         bool isFirst;
-        lock (_lock)
+        using (_lock.Enter())
         {
             isFirst = !_isClosed;
             _isClosed = true;

@@ -37,10 +37,10 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private readonly ILogger _logger;
     private readonly ForeignNodeLog _foreignNodes;
     private readonly ulong _initialIncarnation;
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new(LockRank.Service);
     private readonly GossipNode _node;
     private readonly MutableMembership _members;
-    private readonly ThrottledCounterLog _dropLog;
+    private readonly LogThrottle _dropLogThrottle = new();
     private readonly ThrottledCounterLog _failureLog;
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly BackgroundTasks _tasks;
@@ -55,7 +55,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// <summary>The node to which this node has yielded its name, or null.</summary>
     private volatile Member? _conflictingMember;
 
-    private GossipError _lastDecodeError;
     private long _droppedCount;
     private Exception? _lastTickException;
     private Exception? _sendFailure;
@@ -94,8 +93,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         _tasks = new BackgroundTasks(_logger);
         _foreignNodes = foreignNodes ?? new ForeignNodeLog(logger, time);
         _initialIncarnation = WallMilliseconds;
-        _dropLog =
-            new ThrottledCounterLog(count => GossipLog.MessagesDropped(_logger, count, Describe(_lastDecodeError)));
         _members = new MutableMembership([options.Self]);
         _node = new GossipNode(
             options.Self,
@@ -126,7 +123,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
             bool isAlone = Current.Members.All(member => member.Name == _options.Self.Name);
             bool expectsOthers = !_options.HasTemporarySeeds && _options.Seeds.Any(IsOtherAddress);
             if (!isAlone || !expectsOthers) return null;
-            lock (_lock)
+            using (_lock.Enter())
             {
                 if (_hasReachedItself && _unreachableSeeds.Count == 0) return null;
             }
@@ -144,7 +141,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     {
         get
         {
-            lock (_lock) return _node.Statistics with { Dropped = _droppedCount };
+            using (_lock.Enter()) return _node.Statistics with { Dropped = _droppedCount };
         }
     }
 
@@ -184,7 +181,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     public async Task LeaveAsync()
     {
         CallerContext.LeaveInAsyncMethod();
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_isLeaving) return;
             _isLeaving = true;
@@ -228,11 +225,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         }
 
         if (error is GossipError.None) return;
-        lock (_lock)
-        {
-            _lastDecodeError = error;
-            _dropLog.LogIfDue(++_droppedCount, Now);
-        }
+        long dropped;
+        using (_lock.Enter()) dropped = _dropLogThrottle.TakeIncrease(++_droppedCount, Now);
+        if (dropped > 0) GossipLog.MessagesDropped(_logger, dropped, Describe(error));
     }
 
     private long Now => _hasStarted ? (long)_time.GetElapsedTime(_start).TotalMilliseconds : 0;
@@ -265,7 +260,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private void RecordDelivery(GossipPeer receiver, bool isDelivered)
     {
         if (!_options.Seeds.Contains(receiver.Address)) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (isDelivered) _unreachableSeeds.Remove(receiver.Address);
             else _unreachableSeeds.Add(receiver.Address);
@@ -289,14 +284,14 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         {
             // Log the exception instead of rethrowing it, because an unhandled exception in a timer callback terminates
             // the process.
-            lock (_lock)
+            using (_lock.Enter())
             {
                 _lastTickException = error;
                 _failureLog.LogIfDue(++_failedTickCount, Now);
             }
         }
 
-        lock (_lock) Schedule(isTick: true);
+        using (_lock.Enter()) Schedule(isTick: true);
     }
 
     /// <summary>
@@ -319,7 +314,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     {
         if (_tasks.Stopping.IsCancellationRequested) return;
         IReadOnlyList<OutgoingGossip> messages;
-        lock (_lock)
+        using (_lock.Enter())
         {
             messages = step(_node, Now);
             RecordForeignNode();
@@ -348,7 +343,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private void RecordForeignNode()
     {
         if (_node.TakeForeignNode(out bool isSeed) is not { } foreign) return;
-        _foreignNodes.Record($"The node at {foreign.Address} belongs to another cluster with the same name.", isSeed);
+        string description = $"The node at {foreign.Address} belongs to another cluster with the same name.";
+        _tasks.Defer(() => _foreignNodes.Record(description, isSeed));
     }
 
     private async Task SendAsync(OutgoingGossip outgoing)
@@ -379,7 +375,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// </summary>
     private void YieldName(Member conflictingMember)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_conflictingMember is not null) return;
             _conflictingMember = conflictingMember;

@@ -17,7 +17,7 @@ internal sealed class AddressTable(Member self)
     /// <summary>The maximum number of <see cref="KnownAddresses"/>, which must fit into one hello message.</summary>
     private const int MaxKnownAddresses = 512;
 
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private readonly Dictionary<HostPort, Member> _members = [];
     private HashSet<HostPort> _listed = [];
 
@@ -41,7 +41,7 @@ internal sealed class AddressTable(Member self)
     {
         get
         {
-            lock (_lock) return [.. _members.Values.Where(LacksIntroduction).Select(member => member.Address)];
+            using (_lock.Enter()) return [.. _members.Values.Where(LacksIntroduction).Select(member => member.Address)];
         }
     }
 
@@ -53,7 +53,7 @@ internal sealed class AddressTable(Member self)
             // Prefer a listed address, and then the older process, which keeps the name in a name conflict. The stable
             // order prevents a member with two addresses from alternating between them. Clear the run IDs, because a
             // member can restart at its address before the next probe.
-            lock (_lock)
+            using (_lock.Enter())
             {
                 return [.. _members.Values
                     .Where(member => member.Name != self.Name && !LacksIntroduction(member))
@@ -77,7 +77,7 @@ internal sealed class AddressTable(Member self)
         {
             // Ignore the addresses of one IP version if all those of the other have replied, because a name often has
             // addresses of both versions while the members listen on only one.
-            lock (_lock)
+            using (_lock.Enter())
             {
                 bool isComplete = _listed.GroupBy(IsIPv6).Any(addresses => addresses.All(_members.ContainsKey));
                 return isComplete ? [] : [.. _listed.Except(_members.Keys)];
@@ -93,7 +93,7 @@ internal sealed class AddressTable(Member self)
     {
         get
         {
-            lock (_lock)
+            using (_lock.Enter())
             {
                 IEnumerable<HostPort> listed = _members.Keys.Where(_listed.Contains);
                 return [.. FindUnlisted().Take(MaxUnlistedAddresses).Concat(listed).Take(MaxKnownAddresses)];
@@ -106,7 +106,7 @@ internal sealed class AddressTable(Member self)
     {
         get
         {
-            lock (_lock) return [.. _reports.Values.SelectMany(addresses => addresses).Distinct()];
+            using (_lock.Enter()) return [.. _reports.Values.SelectMany(addresses => addresses).Distinct()];
         }
     }
 
@@ -117,7 +117,7 @@ internal sealed class AddressTable(Member self)
     /// <summary>Returns the older node that has this node's name and a listed address, or null.</summary>
     public Member? FindOlderNamesake()
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             return _members.Values.FirstOrDefault(each => IsOlderNamesake(each) && _listed.Contains(each.Address));
         }
@@ -126,14 +126,14 @@ internal sealed class AddressTable(Member self)
     /// <summary>Replaces the listed addresses.</summary>
     public void SetListed(IEnumerable<HostPort> addresses)
     {
-        lock (_lock) _listed = [.. addresses];
+        using (_lock.Enter()) _listed = [.. addresses];
     }
 
     /// <summary>Schedules a probe of a node that has introduced itself, unless its process is already known.</summary>
     /// <returns>True if the next poll has something to do.</returns>
     public bool AddIntroduction(Member sender)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_senders.Count > MaxKnownAddresses) _senders.RemoveWhere(each => !_members.ContainsKey(each.Address));
             bool isFirst = RequiresIntroductions && _senders.Add((sender.Name, sender.Address));
@@ -152,7 +152,7 @@ internal sealed class AddressTable(Member self)
     /// <summary>Starts a poll, and returns the addresses that the poll must probe.</summary>
     public HostPort[] BeginPoll(ProbeScope scope)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _introducedEarlier = _introduced;
             _introduced = [];
@@ -173,13 +173,13 @@ internal sealed class AddressTable(Member self)
     /// <summary>Ends a poll, and forgets the introduced nodes that have not replied to it.</summary>
     public void EndPoll()
     {
-        lock (_lock) _introducedEarlier = [];
+        using (_lock.Enter()) _introducedEarlier = [];
     }
 
     /// <summary>Returns those of the addresses that are unknown, as far as the table has room for them.</summary>
     public HostPort[] SelectUnknown(IEnumerable<HostPort> addresses)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             int room = MaxUnlistedAddresses - _members.Keys.Except(_listed).Count();
             return [.. addresses.Except(_members.Keys).Where(address => address != self.Address).Take(room)];
@@ -192,7 +192,7 @@ internal sealed class AddressTable(Member self)
     /// </summary>
     public HostPort[] GetOldAddresses(Member member)
     {
-        lock (_lock) return IsKnownAtItsAddress(member) ? [] : [.. FindAddresses(member.Name)];
+        using (_lock.Enter()) return IsKnownAtItsAddress(member) ? [] : [.. FindAddresses(member.Name)];
     }
 
     /// <summary>Records the result of a probe.</summary>
@@ -200,7 +200,7 @@ internal sealed class AddressTable(Member self)
     /// <param name="reply">The reply, or null if there was none.</param>
     public void Record(HostPort address, IntroductionReply? reply)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             bool isListed = _listed.Contains(address);
             if (reply is not null && (isListed || MayBeUnlistedMember(reply))) _members[address] = reply.Member;
@@ -214,7 +214,7 @@ internal sealed class AddressTable(Member self)
     /// <summary>Forgets the member at an address.</summary>
     public void Remove(HostPort address)
     {
-        lock (_lock)
+        using (_lock.Enter())
         {
             _members.Remove(address);
             _reports.Remove(address);

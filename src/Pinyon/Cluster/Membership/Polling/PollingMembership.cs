@@ -52,7 +52,7 @@ internal abstract partial class PollingMembership
     private readonly IMemberIntroducer _introducer;
     private readonly TimeProvider _time;
     private readonly MutableMembership _members;
-    private readonly Lock _publishLock = new();
+    private readonly OrderedLock _publishLock = new(LockRank.Service);
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _disposed = new();
     private Task? _pollTask;
@@ -146,7 +146,7 @@ internal abstract partial class PollingMembership
     public Task LeaveAsync()
     {
         using var scope = CallerContext.Leave();
-        lock (_publishLock) _hasLeft = true;
+        using (_publishLock.Enter()) _hasLeft = true;
         Publish();
         return Task.CompletedTask;
     }
@@ -275,14 +275,11 @@ internal abstract partial class PollingMembership
 
     private void Publish()
     {
-        lock (_publishLock)
+        Member? newConflict;
+        using (_publishLock.Enter())
         {
             Member? namesake = Addresses.FindOlderNamesake();
-            if (namesake is not null && _conflictingMember is null)
-            {
-                LogNameConflict(Logger, NameConflictException.DescribeSeparation(namesake));
-            }
-
+            newConflict = _conflictingMember is null ? namesake : null;
             _conflictingMember = namesake;
 
             // Keep this node after it has left if no other member remains, because a snapshot cannot be empty.
@@ -290,6 +287,8 @@ internal abstract partial class PollingMembership
             var snapshot = new MembershipSnapshot(_hasLeft && others.Length > 0 ? others : others.Append(Self));
             if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
         }
+
+        if (newConflict is not null) LogNameConflict(Logger, NameConflictException.DescribeSeparation(newConflict));
     }
 
     [LoggerMessage(62, LogLevel.Critical, "A discovered node has the same name as this node. {Conflict}")]

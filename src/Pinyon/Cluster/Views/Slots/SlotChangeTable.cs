@@ -14,7 +14,7 @@ namespace Pinyon.Views.Slots;
 /// </remarks>
 internal sealed class SlotChangeTable
 {
-    private readonly Lock _lock = new();
+    private readonly OrderedLock _lock = new();
     private long _sequence;
 
     /// <summary>The latest event of each slot (128 KB), or null while every event counts for all slots.</summary>
@@ -27,14 +27,14 @@ internal sealed class SlotChangeTable
     public void EnsureAllocated()
     {
         if (_changedAt is not null) return;
-        lock (_lock) _changedAt ??= [.. Enumerable.Repeat(_sequence, KeySlot.Count)];
+        using (_lock.Enter()) _changedAt ??= [.. Enumerable.Repeat(_sequence, KeySlot.Count)];
     }
 
     /// <summary>Ends the copies that have been requested so far in the given slots.</summary>
     public void Record(SlotSet slots)
     {
         if (slots.IsEmpty) return;
-        lock (_lock)
+        using (_lock.Enter())
         {
             if (_changedAt is { } changedAt)
             {
