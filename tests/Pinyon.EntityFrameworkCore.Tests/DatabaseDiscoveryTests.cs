@@ -26,6 +26,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MySqlServer 
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("pinyon-discovery-");
     private readonly ConcurrentQueue<string> _log = [];
+    private readonly FakeLogCollector _records = new();
     private readonly List<IHost> _hosts = [];
 
     public enum Mood
@@ -57,6 +58,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MySqlServer 
         (await CountNotesAsync(hosts[1])).ShouldBe(1);
         await hosts[0].StopAsync();
         (await ExecuteAsync(UseMySql, CountRows)).ShouldBe(1L);
+        _records.ShouldHaveNoWarnings();
     }
 
     [Fact]
@@ -77,6 +79,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MySqlServer 
         await hosts[0].StopAsync();
         (await Get<PinyonHybridCache>(hosts[1]).TryGetAsync<string>("k")).Value.ShouldBe("shared");
         (await ExecuteAsync(UseSqlite, CountRows)).ShouldBe(1L);
+        _records.ShouldHaveNoWarnings();
     }
 
     [Fact]
@@ -424,6 +427,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MySqlServer 
         settings.ApplicationName ??= Assembly.GetEntryAssembly()!.GetName().Name;
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings);
         builder.Logging.AddProvider(Shop.CreateLogProvider(_log, $"n{_hosts.Count}"));
+        builder.Logging.AddProvider(new FakeLoggerProvider(_records));
         builder.Logging.AddFilter("Microsoft", LogLevel.None);
         builder.Services.AddDbContextFactory<NoteContext>(options => useDatabase(options.AllowManyConfigurations()));
         PinyonBuilder pinyon = builder.AddPinyon(options =>

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
 using Pinyon.Membership.Polling;
 using Pinyon.Peering;
 using Pinyon.Peering.Identity;
@@ -24,6 +25,9 @@ internal sealed class DatabaseMembership : PollingMembership, IDiscovery, IMembe
     private readonly TimeProvider _time;
     private Task? _polling;
     private Task? _unregistering;
+
+    /// <summary>For each row of the latest read, the time at which this node first read it.</summary>
+    private volatile Dictionary<(string Id, string Address), long> _firstReadAt = [];
 
     /// <summary>Creates the provider, which uses the table once <c>JoinAsync</c> has been called.</summary>
     /// <param name="self">This node, with the address at which other members reach it.</param>
@@ -66,7 +70,8 @@ internal sealed class DatabaseMembership : PollingMembership, IDiscovery, IMembe
     public IEnumerable<HostPort> ReportedAddresses => Addresses.ReportedAddresses;
 
     // An application may create its database only after it has started.
-    protected override bool IsJoinOver => base.IsJoinOver || _poller.Failure is not null;
+    protected override bool IsJoinOver => _poller.Failure is not null
+        || (base.IsJoinOver && !SilentAddresses.Any() && Addresses.OneWayAddresses is []);
 
     private IEnumerable<HostPort> RegisteredAddresses => _poller.Rows
         .Select(row => HostPort.TryParse(row.Address, out HostPort address) ? address : (HostPort?)null)
@@ -74,16 +79,20 @@ internal sealed class DatabaseMembership : PollingMembership, IDiscovery, IMembe
 
     private IEnumerable<HostPort> OtherAddresses => RegisteredAddresses.Where(address => address != Self.Address);
 
+    private IEnumerable<HostPort> SilentAddresses => Addresses.SilentAddresses.Intersect(OtherAddresses);
+
     public string? FindFoundingObstacle(IReadOnlyCollection<HostPort> answered)
     {
         if (!_poller.IsRegistered) return $"This node is not registered in {_tableName}. {_poller.Failure}";
         if (_poller.IsTruncated) return $"The table {_tableName} has more rows than this node reads. Delete them all.";
 
         string expiry = $"The row of an ended process expires after {MemberTablePoller.ExpiryTime.TotalSeconds} s.";
-        if (OtherAddresses.Except(answered).ToArray() is [var silent, ..])
+        HostPort[] awaited = [.. OtherAddresses.Except(answered)];
+        if (awaited.Length > 0)
         {
-            string cause = FindOneWayLink() ?? DescribeSilence(silent);
-            return $"A cluster may be running without this node. {cause} {expiry}";
+            return (FindOneWayLink() ?? FindSilence(awaited)) is { } cause
+                ? $"A cluster may be running without this node. {cause} {expiry}"
+                : $"This node waits for the instance at {awaited[0]}. {expiry}";
         }
 
         // Only one of these processes can have answered.
@@ -128,9 +137,7 @@ internal sealed class DatabaseMembership : PollingMembership, IDiscovery, IMembe
             return $"This node cannot admit new instances, because it cannot use the table {_tableName}. {failure}";
         }
 
-        return Addresses.SilentAddresses.Intersect(OtherAddresses).ToArray() is [var silent, ..]
-            ? DescribeSilence(silent)
-            : FindOneWayLink();
+        return FindSilence(SilentAddresses) ?? FindOneWayLink();
     }
 
     private async Task StopPollingAsync()
@@ -139,16 +146,29 @@ internal sealed class DatabaseMembership : PollingMembership, IDiscovery, IMembe
         if (_polling is not null) await _polling.CompletesWithinAsync(MemberTablePoller.PollTimeout, _time, default);
     }
 
-    private string DescribeSilence(HostPort address) =>
-        $"The instance at {address} does not answer. If it is running, check that it can use the database, and open "
-        + $"the TCP ports {address} and {Self.Address} between the instances.";
+    // Two instances accept each other only when each has read the other's row, so a new row's silence is no fault.
+    private HostPort[] SelectOverdue(IEnumerable<HostPort> addresses)
+    {
+        HashSet<string> overdue = [.. _firstReadAt
+            .Where(row => _time.GetElapsedTime(row.Value) >= StartupTolerance.Duration)
+            .Select(row => row.Key.Address)];
+        return [.. addresses.Where(address => overdue.Contains($"{address}"))];
+    }
 
-    private string? FindOneWayLink() => Addresses.OneWayAddresses is [var other, ..]
+    private string? FindSilence(IEnumerable<HostPort> silent) => SelectOverdue(silent) is [var other, ..]
+        ? $"The instance at {other} does not answer. If it is running, check that it can use the database, and open "
+            + $"the TCP ports {other} and {Self.Address} between the instances."
+        : null;
+
+    private string? FindOneWayLink() => SelectOverdue(Addresses.OneWayAddresses) is [var other, ..]
         ? $"The instance at {other} has not connected to this one. Open the TCP port {Self.Address} to it."
         : null;
 
     private void OnRead(MemberRow[] rows)
     {
+        long now = _time.GetTimestamp();
+        _firstReadAt = rows.Select(row => (row.Id, row.Address))
+            .ToDictionary(row => row, row => _firstReadAt.GetValueOrDefault(row, now));
         _introducer.Register(rows);
         foreach (MemberRow row in rows.Where(row => row.Fingerprint is not null))
         {
