@@ -59,7 +59,8 @@ public sealed class ProcedureTimeTests
         long lengthForOthers = -1;
         var other = new Thread(() =>
         {
-            group.Maintenance.Tick(maxWork: 1000);
+            // A whole tick would sweep the near cache under some key lock, which the transaction may hold.
+            group.AtomicExecutor.Runner.Store.RemoveExpired(node.Context.EntryTime.Now, 1000);
             lengthForOthers = group.AtomicExecutor.Runner.Entries.Reader.GetLength(new CacheKey("k"));
         });
 
