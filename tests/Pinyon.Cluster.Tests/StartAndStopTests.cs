@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -80,6 +81,7 @@ public sealed class StartAndStopTests
 
         (await cluster.Nodes[0].Process.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0);
         cluster.Nodes[0].Process.Output.ShouldContain("has stopped");
+        cluster.ShouldHaveNoWarnings();
     }
 
     [Fact]
