@@ -121,12 +121,13 @@ start() {
     (trap 'exit 130' INT && "$@") &
 }
 
-# Runs two projects at a time, each on half of the processors. tests/Fast.slnf lists the longest ones first.
+# Runs three projects at a time, each on half of the processors. The third uses the time in which the others wait for
+# sockets and processes. tests/Fast.slnf lists the longest ones first.
 run_fast_tier() {
     local run processors=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
     ((${#runs[@]} == 1)) || options=(-maxThreads $(((processors + 1) / 2)) "${options[@]}")
     for run in "${runs[@]}"; do
-        while (($(jobs -rp | wc -l) >= 2)); do sleep 0.5; done
+        while (($(jobs -rp | wc -l) >= 3)); do sleep 0.5; done
         start run_tests "$run"
     done
     wait

@@ -8,6 +8,7 @@ public sealed class ScaleTests(ITestOutputHelper output)
     [InlineData(16)]
     [InlineData(48, Traits = ["Tier", "integration"])]
     [InlineData(200, Traits = ["Tier", "full"])]
+    [Trait("Tier", "integration")]
     public void The_messages_of_a_join_grow_linearly_until_it_completes_and_quadratically_in_total(int size) =>
         LargeCluster.Run(size, async cluster =>
         {

@@ -20,6 +20,7 @@ public sealed class TagRecordTests : IAsyncLifetime
     [InlineData("tag", false)]
     [InlineData("tag", true)]
     [InlineData("clear", false)]
+    [Trait("Tier", "integration")]
     public async Task A_removed_entry_stays_removed_in_a_full_cache(string removal, bool blocks)
     {
         await Writer.SetAsync("pine", 1, tags: ["trees"], token: Token);
@@ -36,6 +37,7 @@ public sealed class TagRecordTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Only_the_backup_of_an_evicted_record_keeps_its_entries_removed()
     {
         await Writer.SetAsync("pine", 1, tags: ["trees"], token: Token);

@@ -9,6 +9,7 @@ public sealed class RandomCopyTests
     private const int Seeds = 400;
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_random_value_is_shared_exactly_if_its_copy_is_equal() => Trio.Run(async trio =>
     {
         int hits = 0;

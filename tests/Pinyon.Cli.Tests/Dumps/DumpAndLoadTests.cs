@@ -51,6 +51,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Load_restores_the_types_and_items_of_small_and_large_collections()
     {
         int sourcePort = Ports.Next();
@@ -216,6 +217,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     [InlineData("SET \"\" v EX 3600", "TTL \"\"", "^:3[0-9]{3}\r")]
     [InlineData("HSET \"\" a b", "HGET \"\" a", "^.1\r\nb\r")]
     [InlineData("SETRANGE \"\" 99999 v", "STRLEN \"\"", "^:100000\r")]
+    [Trait("Tier", "integration")]
     public async Task Load_restores_the_empty_key_of_a_Redis_client(string write, string read, string reply)
     {
         int sourcePort = Ports.Next();

@@ -166,6 +166,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Clients_that_hoard_partial_frames_are_closed_while_others_are_served()
     {
         byte[] part = RawPeerConnection.Frame(1, FrameType.Request, new byte[FrameHeader.MaxMessageLength])[..^1];

@@ -89,6 +89,7 @@ public sealed class HashCommandTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void HSCAN_returns_all_stable_fields_while_others_are_added_and_removed() =>
         RespCluster.Run(3, async cluster =>
         {

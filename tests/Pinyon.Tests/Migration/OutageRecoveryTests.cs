@@ -151,6 +151,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_crash_after_an_earlier_freeze_and_many_removals_loses_nothing() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
         {

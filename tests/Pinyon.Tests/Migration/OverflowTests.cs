@@ -118,6 +118,7 @@ public sealed class OverflowTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_hint_queue_overflow_does_not_resurrect_a_stale_replica_entry() =>
         RunCut(replicas: 1, test: async (cluster, key) =>
     {

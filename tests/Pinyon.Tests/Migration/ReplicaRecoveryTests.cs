@@ -174,6 +174,7 @@ public sealed class ReplicaRecoveryTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Killing_and_removing_and_readding_nodes_one_at_a_time_loses_nothing() => Run("abc", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);

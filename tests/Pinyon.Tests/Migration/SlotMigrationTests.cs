@@ -11,6 +11,7 @@ public sealed class SlotMigrationTests
     private const int Count = 2_000;
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_joining_node_imports_its_slots_without_causing_a_miss() =>
         Run("abc", async cluster =>
         {

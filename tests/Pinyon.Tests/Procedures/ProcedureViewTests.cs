@@ -115,6 +115,7 @@ public sealed class ProcedureViewTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_transaction_with_too_many_keys_is_refused()
     {
         string script = string.Join("; ", Enumerable.Range(0, PeerProcedure.MaxKeys).Select(i => $"add k{i} {i}"));

@@ -54,6 +54,7 @@ public sealed class FrozenFallbackTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_read_does_not_wait_for_a_frozen_member_ranked_after_the_fallback_node() =>
         ChangingCluster.Run(Members, ChangingCluster.Group(replicas: 1), async cluster =>
         {

@@ -221,6 +221,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_count_includes_all_keys_of_a_peer_that_needs_several_batches()
     {
         const int Count = 101_000;
