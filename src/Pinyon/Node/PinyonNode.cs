@@ -471,6 +471,9 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         // The next tick is always due soon, so this thread is never idle.
         watchdog.Watch(ThreadName, () => Volatile.Read(ref _tickCount) + 1);
         _components.Add(Ticker.Start(time, ThreadName, TickInterval, Tick));
+
+        // Threads stall in real time, of which another clock says nothing.
+        if (time != TimeProvider.System) return;
         _components.Add(Ticker.Start(time, "pinyon watchdog", StallWatchdog.Interval, watchdog.Check));
     }
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.Testing;
 using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -31,12 +30,4 @@ public sealed class StalledNodeTests
         result.Description.ShouldNotBeNull().ShouldContain("pinyon maintenance");
         await Wait.UntilAsync(() => health.Status is "ready");
     }
-
-    [Fact]
-    public void An_idle_node_stays_ready() => VirtualCluster.Run(1, _ => { }, async cluster =>
-    {
-        await cluster.AdvanceAsync(2 * StallWatchdog.Timeout);
-
-        new NodeHealthCheck(cluster.Nodes[0].Node, lifetime: null).Status.ShouldBe("ready");
-    });
 }
