@@ -104,3 +104,5 @@
       href: internals/decisions.md
     - name: Contributing to Pinyon
       href: ../CONTRIBUTING.md
+    - name: Testing Pinyon
+      href: ../tests/README.md

@@ -1,7 +1,7 @@
 namespace Pinyon.Stress.Tests;
 
 /// <summary>
-/// Tests every route of a get and a set with real threads and sockets. See CONTRIBUTING.md#stress-tests.
+/// Tests every route of a get and a set with real threads and sockets. See tests/README.md#stress-tests.
 /// </summary>
 [Trait("Seeds", "many")]
 public sealed class EveryCallEndsTests(ITestOutputHelper output)

@@ -1,6 +1,6 @@
 namespace Pinyon.TestKit;
 
-/// <summary>Adapts a test to the tier in which it runs. CONTRIBUTING.md describes the tiers.</summary>
+/// <summary>Adapts a test to the tier in which it runs. tests/README.md describes the tiers.</summary>
 public static class Tier
 {
     private static readonly string? Name = Environment.GetEnvironmentVariable("PINYON_TIER");
