@@ -1,4 +1,5 @@
 using System.Net;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.Cluster.Tests;
@@ -37,7 +38,7 @@ public sealed class HostsTests(ITestOutputHelper output)
         output.WriteLine($"cut off, and back: {report}");
 
         report.Failed.ShouldBeEmpty();
-        await ShouldAllBeAsync(cluster, load.AcknowledgedKeys, HttpStatusCode.OK);
+        (await FindWrongAsync(cluster, load.AcknowledgedKeys, HttpStatusCode.OK)).ShouldBeEmpty();
     }
 
     [Fact]
@@ -87,8 +88,17 @@ public sealed class HostsTests(ITestOutputHelper output)
         await cluster.SettledAsync();
 
         (await Task.WhenAll(cluster.Nodes.Select(cluster.RingAsync))).Distinct().ShouldHaveSingleItem();
-        await ShouldAllBeAsync(cluster, KeysOf("left").Concat(KeysOf("right")), HttpStatusCode.OK, "newer");
-        await ShouldAllBeAsync(cluster, KeysOf("gone-left").Concat(KeysOf("gone-right")), HttpStatusCode.NotFound);
+
+        // The guarantee lets the halves converge after they agree on the members. The simulation checks its time limit.
+        await Wait.UntilAsync(async () => await FindOutdatedAsync() is []);
+        (await FindOutdatedAsync()).ShouldBeEmpty();
+
+        async Task<List<string>> FindOutdatedAsync() =>
+        [
+            .. await FindWrongAsync(cluster, [.. KeysOf("left"), .. KeysOf("right")], HttpStatusCode.OK, "newer"),
+            .. await FindWrongAsync(
+                cluster, [.. KeysOf("gone-left"), .. KeysOf("gone-right")], HttpStatusCode.NotFound),
+        ];
     }
 
     internal static async Task<LocalCluster> StartAsync(HostNetwork network, string groups = "")
@@ -123,7 +133,7 @@ public sealed class HostsTests(ITestOutputHelper output)
     /// <summary>
     /// Checks a third of the keys through each node, so that every node forwards requests to every other node.
     /// </summary>
-    private static async Task ShouldAllBeAsync(
+    private static async Task<List<string>> FindWrongAsync(
         LocalCluster cluster, IEnumerable<string> keys, HttpStatusCode code, string value = "")
     {
         List<string> wrong = [];
@@ -139,6 +149,6 @@ public sealed class HostsTests(ITestOutputHelper output)
             wrong.AddRange(answers.Where(answer => answer.Length > 0));
         }
 
-        wrong.ShouldBeEmpty();
+        return wrong;
     }
 }

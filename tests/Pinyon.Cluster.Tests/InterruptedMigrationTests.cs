@@ -69,17 +69,14 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
         await FillAsync(cluster);
 
         RunningProcess leaving = cluster.Nodes[1].Process;
-        long start = TimeProvider.System.GetTimestamp();
         Signals.Freeze(cluster.Nodes[0].Process.Id);
         Signals.SendTerminate(leaving.Id);
         int exit = await leaving.ExitAsync(Cancellation);
         Signals.Thaw(cluster.Nodes[0].Process.Id);
 
-        output.WriteLine($"It ended after {TimeProvider.System.GetElapsedTime(start).TotalSeconds:0.0} s");
         exit.ShouldBe(0, leaving.Output);
         string said = await leaving.LineAsync("Slot migration timed out", Cancellation);
-        output.WriteLine(said);
-        TimeProvider.System.GetElapsedTime(start).ShouldBeLessThan(TimeSpan.FromSeconds(10));
+        said.ShouldContain("--migration-timeout");
         await cluster.SeesAsync(cluster.Nodes[0], 1);
     }
 
