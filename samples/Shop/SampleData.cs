@@ -20,7 +20,15 @@ internal static class SampleData
 
         // Instances that start together take turns. A real shop would migrate its database before a deployment.
         using var turn = new Mutex(initiallyOwned: false, @"Global\pinyon-shop-sample");
-        turn.WaitOne();
+        try
+        {
+            turn.WaitOne();
+        }
+        catch (AbandonedMutexException)
+        {
+            // Another instance was killed during its turn, which is now this one's.
+        }
+
         try
         {
             database.Database.EnsureCreated();
