@@ -121,7 +121,8 @@ internal static class PinyonCommand
         {
             command.SetAction(async (arguments, cancellationToken) =>
             {
-                CommandContext context = await options.CreateContextAsync(arguments, command, environment, cancellationToken);
+                CommandContext context =
+                    await options.CreateContextAsync(arguments, command, environment, cancellationToken);
                 using NodeClient client = context.Client;
                 return (int)await command.RunAsync(context, cancellationToken);
             });

@@ -202,7 +202,11 @@ public sealed class ContentionTests
             replies.Select(static reply => reply.Split(' ')[0]).ShouldBe([":0", "OK", "-OOM", "OK", ":2"]);
         },
         node => node.Configure(options => options.MemoryBytes = 4 << 20)
-            .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.EvictionScope = EvictionScope.None));
+            .AddGroup(PinyonNodeOptions.DefaultGroup, group =>
+            {
+                group.EvictionScope = EvictionScope.None;
+                group.ReplicaCount = 0;
+            }));
 
     [Fact]
     public void Each_waiter_for_a_key_that_stays_locked_fails_after_its_own_timeout() => Run(async cluster =>
