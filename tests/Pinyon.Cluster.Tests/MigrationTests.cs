@@ -1,4 +1,5 @@
 using System.Net;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -89,6 +90,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
         await changes;
 
         keys.Where(key => origin.CountOf($"/{key}") != 1).ShouldBeEmpty();
+        cluster.ShouldHaveNoWarnings();
 
         async Task JoinAndLeaveAsync()
         {

@@ -48,7 +48,9 @@ public sealed class DatabaseDiscoveryTests(ITestOutputHelper output) : IAsyncLif
         await WaitForClusterAsync([.. replacements]);
         (await CountQueriesAsync([.. replacements])).ShouldBe(0);
         (await RunSqlAsync("SELECT string_agg(right(address, 4), ' ') FROM pinyon_members")).ShouldBe("7947 7947 7947");
-        _instances.ShouldAllBe(instance => !instance.Process.Output.Contains("Rejected a connection"));
+        foreach (Instance instance in replacements) Signals.SendTerminate(instance.Process.Id);
+        await Task.WhenAll(replacements.Select(instance => instance.Process.ExitAsync(Token)));
+        _instances.Select(instance => instance.Process).ShouldHaveNoWarnings();
     }
 
     [Fact]
@@ -223,6 +225,7 @@ public sealed class DatabaseDiscoveryTests(ITestOutputHelper output) : IAsyncLif
         (await CountQueriesAsync(instances)).ShouldBe(PageCount);
         (await RunAsync("ss -Hltn | awk '$4 ~ /:79/ { print $4 }' | sort", instances[0].Host))
             .ShouldBe("127.0.0.1:7946\n127.0.0.1:7947");
+        instances.Select(instance => instance.Process).ShouldHaveNoWarnings();
         folder.Delete(recursive: true);
     }
 
