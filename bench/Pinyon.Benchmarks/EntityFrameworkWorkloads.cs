@@ -23,6 +23,7 @@ internal sealed class EntityFrameworkWorkloads(HybridCache cache, IDbContextFact
         builder.Services.AddPooledDbContextFactory<ProductDatabase>(
             options => _ = postgres is null ? options.UseSqlite(sqlite) : options.UseNpgsql(postgres));
         PinyonBuilder pinyon = builder.AddPinyon(options => options.MemoryBytes = 64 << 20)
+            .Configure(options => options.JoinLocal = false)
             .AddHybridCache()
             .AddGroup("hybrid", group => group.LoadTimeout = TimeSpan.FromHours(1)); // For the unfinished factory.
         if (tracksDependencies)

@@ -91,9 +91,10 @@ public sealed class PinyonOptions
     /// If <see cref="ClusterName"/> is set, the cluster includes every local instance with that cluster name.
     /// </summary>
     /// <remarks>
-    /// The default, null, means true in the Development environment and false elsewhere. Null also means false if
-    /// membership or addresses are configured, or if a test hosts the application. With port 0 in
-    /// <see cref="PeerEndpoint"/> and no other membership settings, null means true in every environment.
+    /// The default, null, means true in the Development environment. Elsewhere, an application without a cluster fails
+    /// to start, unless false declares it a single instance. Null means false if membership or addresses are
+    /// configured, or if a test or tool hosts the application. With port 0 in <see cref="PeerEndpoint"/> and no other
+    /// membership settings, null means true in every environment.
     /// </remarks>
     public bool? JoinLocal { get; set; }
 

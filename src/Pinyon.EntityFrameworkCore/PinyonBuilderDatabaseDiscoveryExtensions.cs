@@ -3,6 +3,7 @@ using System.Reflection;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.EntityFrameworkCore.Discovery;
 
 namespace Pinyon;
@@ -60,6 +61,7 @@ public static class PinyonBuilderDatabaseDiscoveryExtensions
         if (host.IsDevelopment()) return "the environment is Development";
 
         string? program = Assembly.GetEntryAssembly()?.GetName().Name;
-        return program == host.ApplicationName ? null : $"the program is {program}, and not {host.ApplicationName}";
+        bool isOwnProcess = program == host.ApplicationName || HostProcess.IsApplication(host);
+        return isOwnProcess ? null : $"the program is {program}, and not {host.ApplicationName}";
     }
 }

@@ -35,6 +35,7 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Services.AddPooledDbContextFactory<BlogDatabase>(options => options.UseNpgsql(postgres));
         builder.AddPinyon(options => options.MemoryBytes = 64 << 20)
+            .Configure(options => options.JoinLocal = false)
             .AddHybridCache(options => options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromHours(1) })
             .AddEntityFrameworkCore<BlogDatabase>();
         using IHost host = builder.Build();

@@ -11,12 +11,6 @@ internal static partial class HostingLog
     public static partial void JoinedLocalCluster(
         ILogger logger, string name, string cluster, IPEndPoint endPoint, int others);
 
-    [LoggerMessage(2, LogLevel.Warning,
-        "{Name} is alone because no cluster is configured: other instances of this application will not see its writes "
-        + "or removals. To join a cluster, call UseDatabaseDiscovery, or set Pinyon:Dns, Pinyon:Seeds or "
-        + "Pinyon:Servers. To run a single instance without this warning, set Pinyon:JoinLocal to false.")]
-    public static partial void NoClusterConfigured(ILogger logger, string name);
-
     [LoggerMessage(3, LogLevel.Warning,
         "Failed to register this node for local discovery, so other instances on this machine cannot find it. Make the "
         + "folder pinyon/instances in the user's local application data writable, or set Pinyon:Seeds to join the "

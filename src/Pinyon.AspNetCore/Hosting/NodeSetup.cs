@@ -62,9 +62,9 @@ internal sealed class NodeSetup : IDisposable
             _freePort = UsePort(FreePeerPort.Open(IPAddress.Loopback, Options), makeNameUnique: HasDefaultName);
             _localRegistry = JoinLocalInstances(Options.ClusterName);
         }
-        else if (isUnconfigured && host?.IsDevelopment() is false)
+        else if (isUnconfigured && host?.IsDevelopment() is false && HostProcess.IsApplication(host))
         {
-            HostingLog.NoClusterConfigured(Logger, Options.Name);
+            throw CreateNoClusterException(host, key);
         }
     }
 
@@ -119,6 +119,17 @@ internal sealed class NodeSetup : IDisposable
     /// </summary>
     private static bool IsRunByDeveloper(IHostEnvironment? host) =>
         host is not null && host.IsDevelopment() && host.ApplicationName == Assembly.GetEntryAssembly()?.GetName().Name;
+
+    private static StartupException CreateNoClusterException(IHostEnvironment host, string? key)
+    {
+        string section = key is null ? "Pinyon" : $"Pinyon:{PinyonOptionsBinder.CachesKey}:{key}";
+        string variable = $"{section.Replace(":", "__", StringComparison.Ordinal)}__{nameof(PinyonOptions.JoinLocal)}";
+        return new StartupException(
+            $"No cluster is configured for the environment {host.EnvironmentName}, so each instance would cache alone "
+            + "and miss the others' writes and removals. For a cluster, call UseDatabaseDiscovery<YourDbContext>() "
+            + $"from the package Pinyon.EntityFrameworkCore, or set Seeds, Dns or Servers in the section {section}. "
+            + $"For a single instance, set {section}:JoinLocal to false, as with the variable {variable}=false.");
+    }
 
     private static string CreateLocalClusterName(IHostEnvironment? host, string? key) =>
         "local-" + LocalInstanceRegistry.ShortHash(

@@ -60,19 +60,18 @@ public sealed class DevelopmentTests : IDisposable
     }
 
     [Theory]
-    [InlineData(true, "environment=Production")]
-    [InlineData(true, "environment=Staging")]
-    [InlineData(false, "environment=Production", "Pinyon:JoinLocal=false")]
-    [InlineData(false, "Pinyon:JoinLocal=false")]
-    [InlineData(false, "applicationName=HostedByATest")]
-    public async Task A_node_opens_no_peer_port_by_default_outside_Development(bool warns, params string[] settings)
+    [InlineData("environment=Production")]
+    [InlineData("environment=Staging")]
+    [InlineData("Pinyon:JoinLocal=false")]
+    [InlineData("applicationName=HostedByATest")]
+    public async Task A_test_starts_a_node_without_a_cluster_or_a_peer_port(string setting)
     {
-        using Application app = Developed(settings);
+        using Application app = Developed(setting);
 
         await app.StartAsync();
 
         app.Services.GetRequiredService<NodeHostedService>().Server.ShouldBeNull();
-        app.Log.Lines.Any(line => line.Contains($"Warning: {app.Node.Self.Name} is alone")).ShouldBe(warns);
+        app.Log.Lines.ShouldNotContain(line => line.Contains("Warning"));
     }
 
     [Fact]

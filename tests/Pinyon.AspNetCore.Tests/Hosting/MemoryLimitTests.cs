@@ -56,7 +56,7 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     {
         WebApplicationBuilder builder = WebApplication.CreateBuilder();
         builder.Logging.SetMinimumLevel(LogLevel.Warning);
-        builder.AddPinyon().AddHybridCache();
+        builder.AddPinyon(options => options.JoinLocal = false).AddHybridCache();
         WebApplication app = builder.Build();
         app.MapGet("/{name}", (string name, HybridCache cache) =>
             cache.GetOrCreateAsync(name, _ => ValueTask.FromResult(name.PadRight(ValueLength))));

@@ -62,7 +62,8 @@ public sealed class SamplesTests : IDisposable
     [Fact]
     public async Task The_BatchWorker_sample_loads_each_key_of_overlapping_orders_once()
     {
-        await using RunningProcess worker = Start("BatchWorker", "Logging__LogLevel__Default=Error");
+        await using RunningProcess worker =
+            Start("BatchWorker", "Logging__LogLevel__Default=Error", "Pinyon__JoinLocal=false");
 
         (await worker.ExitAsync(Token)).ShouldBe(0);
         worker.Output.ShouldBe("""
