@@ -10,6 +10,7 @@ public sealed class DashboardOutageTests(Chromium chromium)
 {
     private const int ProblemsFound = 7;
     private const string Gray = "grayscale(1)";
+    private const string Red = "rgb(176, 42, 48)";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -32,6 +33,7 @@ public sealed class DashboardOutageTests(Chromium chromium)
         await Expect(finding.Locator(".next")).ToBeVisibleAsync();
         await Expect(page.Locator("#members .state")).ToHaveTextAsync(["alive", "alive", "lost"]);
         await Expect(page.Locator("#members-up")).ToHaveTextAsync("2 of 3");
+        await Expect(page.Locator("#members tr").Last).ToContainTextAsync(lost.Peer);
         await Expect(page.Locator("#no-findings")).ToBeHiddenAsync();
         await Chromium.ShouldBeAccessibleAsync(page);
 
@@ -43,6 +45,32 @@ public sealed class DashboardOutageTests(Chromium chromium)
         await lost.StartAsync(flags);
         await Expect(page.Locator("#members-up")).ToHaveTextAsync("3 of 3");
         await Expect(finding).ToHaveCountAsync(0);
+        chromium.Errors.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task A_server_that_is_cut_off_says_in_red_that_requests_fail_and_counts_them()
+    {
+        await using var cluster = LocalCluster.WithFreePorts(3);
+        ServerNode lone = cluster.Nodes[0];
+        await Task.WhenAll(cluster.Nodes.Select(node =>
+            node.StartAsync(cluster.Nodes, "--memory", "64MB", "--min-members", "2")));
+        await cluster.SettledAsync();
+        IPage page = await chromium.OpenAsync($"{lone.Http}ui/");
+        await Expect(page.Locator("#members-up")).ToHaveTextAsync("3 of 3");
+
+        foreach (ServerNode node in cluster.Nodes.Skip(1)) Signals.Freeze(node.Process.Id);
+        await Expect(page.Locator("#status")).ToHaveTextAsync("cut off");
+        for (int i = 0; i < 7; i++) (await cluster.GetAsync(lone, $"v1/groups/default/keys/pine{i}")).Dispose();
+
+        await Expect(page.Locator("#status")).ToHaveCSSAsync("color", Red);
+        await ShouldShowFailuresAsync(page, count: 7);
+        await Expect(page.Locator("#findings h3").First).ToHaveTextAsync("Cut off");
+        await Expect(page.Locator("#findings h3").First).ToHaveCSSAsync("color", Red);
+
+        foreach (ServerNode node in cluster.Nodes.Skip(1)) Signals.Thaw(node.Process.Id);
+        await Expect(page.Locator("#status")).ToHaveTextAsync("ready");
+        await Expect(page.Locator("#members-up")).ToHaveTextAsync("3 of 3");
         chromium.Errors.ShouldBeEmpty();
     }
 
@@ -112,6 +140,18 @@ public sealed class DashboardOutageTests(Chromium chromium)
         await page.GetButton("Resume").ClickAsync();
         await Expect(state).ToHaveCSSAsync("color", green);
         await Expect(page.Locator("#key-age")).ToBeEmptyAsync();
+    }
+
+    private static async Task ShouldShowFailuresAsync(IPage page, int count)
+    {
+        await Expect(page.Locator("#problem-note")).ToContainTextAsync($"{count} failed");
+        await Expect(page.Locator("#problem")).ToContainTextAsync("Requests fail here. This node is cut off");
+        await Expect(page.Locator("#problem")).ToHaveCSSAsync("color", Red);
+        await Expect(page.Locator("#problem")).ToContainTextAsync("1 of 3");
+        await Expect(page.Locator("#members-up")).ToHaveTextAsync("1 of 3");
+        await Expect(page.Locator("#failed-reads")).ToContainTextAsync($"{count} read");
+        await Expect(page.Locator("#ratio")).ToHaveTextAsync("0%");
+        await Chromium.ShouldBeAccessibleAsync(page);
     }
 
     private async Task<IPage> OpenAsync(ServerNode node)
