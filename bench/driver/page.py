@@ -281,9 +281,7 @@ def render_dependencies(page, data):
          number(counts["hits"] / max(1, counts["possibleHits"])), str(counts["stale"])]
         for kind, counts in blog.items()])
     total = blog["All pages"]
-    page.prose(f"""
-        The factories sent {total["queries"]:,} queries, and Pinyon read PostgreSQL's counters {total["polls"]:,}
-        times.""")
+    page.prose(f"The factories sent {total['queries']:,} queries.")
     page.prose(f"""
         Three otherwise idle instances of the shop embed Pinyon, with a round trip of {shop_deployment.ROUND_TRIP_MS} ms
         between them and to PostgreSQL. All have cached a product's page when `psql` changes its price,
