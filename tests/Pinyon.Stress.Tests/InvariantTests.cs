@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Microsoft.Extensions.Logging.Testing;
 using Pinyon.Store.Pages;
 
 namespace Pinyon.Stress.Tests;
@@ -14,6 +15,8 @@ public sealed class InvariantTests
     [InlineData("double return", "An array is returned once")]
     [InlineData("double free", "A block is freed once")]
     [InlineData("foreign page", "A shard owns each page that it touches")]
+    [InlineData("lock order", "No lock of the rank Key is taken under one of Shard")]
+    [InlineData("log under lock", "runs under a lock")]
     public async Task A_violation_that_another_thread_catches_fails_the_test(string mistake, string invariant)
     {
         RunningProcess tests = Program.Start(
@@ -51,8 +54,16 @@ public sealed class InvariantTests
             "double return" => () => BytePool.Shared.Return(array),
             "double free" => () => allocator.Free(blocks[0]),
             "foreign page" => () => neighbor.Free(blocks[2]),
+            "lock order" => () => RunUnderShardLock(() => new OrderedLock(LockRank.Key).Enter().Dispose()),
+            "log under lock" => () => RunUnderShardLock(() => BackgroundTasks.BackgroundTaskFailed(
+                new NonThrowingLogger(new FakeLogger()), new InvalidOperationException())),
             _ => null,
         };
         if (mistake is not null) await Task.Run(() => Should.Throw<UnreachableException>(mistake), Token);
+    }
+
+    private static void RunUnderShardLock(Action action)
+    {
+        using (new OrderedLock(LockRank.Shard).Enter()) action();
     }
 }

@@ -176,22 +176,22 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
 
     private DatabaseMonitor? TryAdd(DatabaseAddress address, DbConnection connection, MonitorHost host)
     {
+        string[] memberTables =
+            [MemberTableName.DefaultName, .. _services.GetServices<MemberTableName>().Select(table => table.Name)];
         using (_lock.Enter())
         {
             if (Find(address) is { } known) return known;
-            if (_monitors.Length == MaxDatabases)
+            if (_monitors.Length < MaxDatabases)
             {
-                host.Notices.AddShortLives(this, address.Name, ShortLifeNotices.ManyDatabases);
-                return null;
+                var template = (DbConnection)((ICloneable)connection).Clone();
+                var reader = new CounterReader(address, memberTables) { Template = template };
+                _monitors = _monitors.Add(new DatabaseMonitor(address, reader, host));
+                return _monitors[^1];
             }
-
-            string[] memberTables =
-                [MemberTableName.DefaultName, .. _services.GetServices<MemberTableName>().Select(table => table.Name)];
-            var template = (DbConnection)((ICloneable)connection).Clone();
-            var reader = new CounterReader(address, memberTables) { Template = template };
-            _monitors = _monitors.Add(new DatabaseMonitor(address, reader, host));
-            return _monitors[^1];
         }
+
+        host.Notices.AddShortLives(this, address.Name, ShortLifeNotices.ManyDatabases);
+        return null;
     }
 
     private Verdict Judge(TableStamp[] stamps)

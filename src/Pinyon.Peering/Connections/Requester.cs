@@ -137,7 +137,7 @@ internal sealed class Requester
     public void Close(PeerException reason)
     {
         _closeException = reason;
-        if (_connection.IsReceiving && _pending.IsEmpty) _pending.Observer?.OnFailure(reason);
+        if (_connection.IsReceiving && _pending.IsEmpty) _pending.Observer?.OnFailure(reason, request: null);
         _pending.Close(reason);
     }
 

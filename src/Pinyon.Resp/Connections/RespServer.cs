@@ -170,26 +170,32 @@ internal sealed class RespServer : IAsyncDisposable
 
         RespConnection? connection = null;
         IDisposable? permit = null;
+        bool isAdmitted;
+        using (_lock.Enter()) isAdmitted = TryCountClientLocked();
+
+        // Acquiring a permit can close a connection of another port, so it happens outside the lock.
+        if (isAdmitted) permit = Options.AcquirePermit?.Invoke();
+        bool hasPermit = permit is not null || Options.AcquirePermit is null;
         using (_lock.Enter())
         {
-            if (TryAdmit(ref permit))
+            if (isAdmitted && hasPermit && !_isStopping)
             {
                 long id = _nextSessionId++;
                 connection = new RespConnection(this, transport, id, isClusterMode);
                 _connections[id] = connection;
-                _totals = _totals with
-                {
-                    ConnectionsReceived = _totals.ConnectionsReceived + 1,
-                    ConnectedClients = _totals.ConnectedClients + 1,
-                };
+                _totals = _totals with { ConnectionsReceived = _totals.ConnectionsReceived + 1 };
             }
             else
             {
-                _totals = _totals with { ConnectionsRejected = _totals.ConnectionsRejected + 1 };
+                _totals = _totals with
+                {
+                    ConnectionsRejected = _totals.ConnectionsRejected + 1,
+                    ConnectedClients = _totals.ConnectedClients - (isAdmitted ? 1 : 0),
+                };
             }
         }
 
-        if (connection is null) Refuse(transport);
+        if (connection is null) Refuse(transport, permit);
         else _ = ServeAsync(connection, permit);
         return connection?.Session;
     }
@@ -267,15 +273,14 @@ internal sealed class RespServer : IAsyncDisposable
         BytesSent = totals.BytesSent + connections.Sum(connection => connection.BytesSent),
     };
 
-    private bool TryAdmit(ref IDisposable? permit)
+    private bool TryCountClientLocked()
     {
         if (_isStopping) return false;
         int excess = _totals.ConnectedClients - Options.MaxConnections;
         if (excess >= MaxEvictionsInProgress) return false;
         if (excess >= 0 && !TryEvictUnauthenticated()) return false;
-        if (Options.AcquirePermit is null) return true;
-        permit = Options.AcquirePermit();
-        return permit is not null;
+        _totals = _totals with { ConnectedClients = _totals.ConnectedClients + 1 };
+        return true;
     }
 
     /// <summary>Closes the oldest connection without a valid token, so that such clients lock nobody out.</summary>
@@ -289,8 +294,9 @@ internal sealed class RespServer : IAsyncDisposable
         return oldest is not null;
     }
 
-    private void Refuse(IConnectionTransport transport)
+    private void Refuse(IConnectionTransport transport, IDisposable? permit)
     {
+        permit?.Dispose();
         if (!_isStopping)
         {
             ConnectionLog.Refused(Logger);

@@ -1,9 +1,11 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 
 namespace Pinyon.TestKit.Processes;
 
 /// <summary>Sends POSIX signals to a process. Not for the fast tier, which also runs on Windows.</summary>
+[SuppressMessage("Interoperability", "CA1416", Justification = "Only the tiers for Linux send signals.")]
 internal static class Signals
 {
     /// <summary>SIGSTOP, for which .NET has no name. A positive value is the system's own number.</summary>

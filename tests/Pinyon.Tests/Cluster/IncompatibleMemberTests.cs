@@ -150,7 +150,7 @@ public sealed class IncompatibleMemberTests
                 failure = notRunning;
             }
 
-            observer?.OnFailure(failure);
+            observer?.OnFailure(failure, request);
             throw failure;
         }
     }

@@ -45,7 +45,8 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         Make(Links.NodeAt(_time));
         _connection.OnConnected(new PeerHello("b", 1, 0));
         _connection.OnReply(new PeerReply(5, 0, []));
-        _connection.OnFailure(new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()));
+        _connection.OnFailure(
+            new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()), request: null);
 
         _connection.OnConnected(new PeerHello("b", 2, 0));
         _connection.OnReply(new PeerReply(5, 0, []));
@@ -121,7 +122,8 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         link.RecordStatus(new SlotStatus(RunId: 1));
         _time.Advance(TimeSpan.FromSeconds(secondsSinceStatus));
 
-        _connection.OnFailure(new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()));
+        _connection.OnFailure(
+            new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()), request: null);
 
         (link.State is LinkState.Down).ShouldBe(isDown);
     }
@@ -134,7 +136,8 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
             MemberLink link = Make(Links.NodeAt(_time));
             link.RecordStatus(new SlotStatus(RunId: 1));
             _connection.OnReply(new PeerReply(5, 0, []));
-            _connection.OnFailure(new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()));
+            _connection.OnFailure(
+                new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()), request: null);
 
             await Task.Delay(TimeSpan.FromSeconds(3), _time);
 

@@ -87,7 +87,8 @@ public sealed class LostOwnerTests : IAsyncDisposable
     {
         await _cluster.SetAsync(_cluster.Other, "nut");
 
-        ((IPeerObserver)LinkToOwner).OnFailure(new PeerException(PeerFailure.Unreachable, "the connection was reset"));
+        ((IPeerObserver)LinkToOwner).OnFailure(
+            new PeerException(PeerFailure.Unreachable, "the connection was reset"), request: null);
         (await LinkToOwner.ProbeAsync()).ShouldBeTrue();
 
         LinkToOwner.State.ShouldBe(LinkState.Open);

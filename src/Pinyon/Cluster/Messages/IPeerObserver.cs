@@ -55,5 +55,5 @@ internal interface IPeerObserver
     /// <summary>Called when a request to the member has failed without a valid reply.</summary>
     /// <param name="exception">The failure.</param>
     /// <param name="request">The request, or null if only the stream of an earlier reply has failed.</param>
-    void OnFailure(PeerException exception, PeerRequest? request = null);
+    void OnFailure(PeerException exception, PeerRequest? request);
 }
