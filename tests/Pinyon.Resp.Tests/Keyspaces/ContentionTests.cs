@@ -222,8 +222,31 @@ public sealed class ContentionTests
         }));
 
         waits.ShouldAllBe(wait => wait.TotalSeconds >= 10 && wait.TotalSeconds < 12);
+        cluster.Virtual.Nodes[0].GetGroup().Statistics.Failures.ShouldBe(waits.Length);
         await cluster.Connect(2).ExpectAsync($"SCRIPT KILL => OK\nDEL {string.Join(' ', keys)} => :0");
     });
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(20)]
+    public void A_slow_script_does_not_delay_a_command_that_queues_behind_its_waiters(int waiters) =>
+        Run(async cluster =>
+        {
+            (string locked, string free) = (cluster.KeyOwnedBy(1), cluster.KeyOwnedBy(0));
+            cluster.Connect(2).Send("EVAL", EndlessScript, 1, locked);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+            Task<string[]> blocked = Task.WhenAll(
+                Enumerable.Range(0, waiters).Select(_ => cluster.Connect().CallAsync("DEL", locked, free)));
+            await cluster.Virtual.AdvanceAsync(RoundTrip);
+
+            TimeSpan wait = await cluster.MeasureAsync(
+                () => cluster.Connect().ExpectAsync($"MSET {free} 1 {cluster.KeyOwnedBy(2)} 1 => OK"));
+
+            wait.ShouldBeLessThan(TimeSpan.FromSeconds(1));
+            await cluster.Connect(2).ExpectAsync("SCRIPT KILL => OK");
+            (await blocked).Order(StringComparer.Ordinal).ShouldBe([.. Enumerable.Repeat(":0", waiters - 1), ":1"]);
+            cluster.Virtual.Nodes[0].GetGroup().Statistics.Failures.ShouldBe(0, "no client has got an error");
+        });
 
     [Theory]
     [InlineData(false)]

@@ -29,6 +29,9 @@ internal sealed class QueuedTransaction(TransactionQueue queue, CacheKey[] keys,
     /// <summary>Whether the transaction is in its own or in another one's <see cref="Batch"/>.</summary>
     public bool IsInBatch { get; set; }
 
+    /// <summary>Whether the transaction runs without a place in the queue, like one whose keys are unknown.</summary>
+    public bool IsDetached { get; set; }
+
     /// <summary>The transactions that are next on some of the keys.</summary>
     public List<QueuedTransaction> Successors { get; } = [];
 

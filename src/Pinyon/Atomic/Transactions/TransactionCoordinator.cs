@@ -34,6 +34,7 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
     private readonly ulong _timestamp = node.Clock.Next();
     private Deadline _deadline = Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
     private (RequestRouter Group, CacheKey[] Keys)? _conflict;
+    private RequestRouter? _latestGroup;
     private TransactionAttempt _attempt = null!;
     private TransactionMode _attemptMode;
     private bool _hasWritten;
@@ -74,6 +75,20 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
     /// <exception cref="OperationCanceledException"><see cref="CancellationToken"/> has aborted it.</exception>
     public async ValueTask RunAsync(Func<ValueTask<bool>> body)
     {
+        try
+        {
+            await RunUntilCommittedAsync(body);
+        }
+        catch (CacheException failure) when (Queued is not { Batch.Count: > 1 })
+        {
+            // A batch's commands are repeated alone, so its failure is not theirs yet.
+            if ((_latestGroup ?? Queued?.Queue.Group) is { } group) FailureCounter.Count(failure, group.LocalGroup);
+            throw;
+        }
+    }
+
+    private async ValueTask RunUntilCommittedAsync(Func<ValueTask<bool>> body)
+    {
         if (Queued is { } queued)
         {
             _deadline = queued.Deadline;
@@ -106,6 +121,7 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
     /// <exception cref="TransactionAbortedException">The attempt has ended.</exception>
     public async ValueTask<ItemOutcome[]> CallAsync(RequestRouter group, ProcedureCall[] calls)
     {
+        _latestGroup = group;
         _hasWritten |= calls.Any(static call => call.Kind is not ProcedureKind.ReadOnly);
         Invariant.Assert(!_hasWritten || mode is TransactionMode.Locking, "Only a locking transaction writes.");
         Deadline deadline = Queued?.Deadline ?? Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
@@ -120,6 +136,7 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
 
             pending = Array.FindAll(pending, index => outcomes[index].IsPostponed);
             if (pending.Length == 0) break;
+            if (Array.Exists(answers, static answer => answer.Result.Status is PeerStatus.Locked)) LeaveQueue();
             if (deadline.Remaining == TimeSpan.Zero) throw new TransactionAbortedException(CreateContentionError());
             await Task.Delay(ResendDelay, node.TimeProvider, CancellationToken.None);
         }
@@ -167,6 +184,17 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
 
     private static CacheException CreateContentionError() =>
         new(CacheFailure.NotAppliedInTime, "Other clients kept using the keys. The transaction was not committed.");
+
+    // An owner answers "locked" only after a long wait. The caller of a failed batch runs each of its commands alone.
+    private void LeaveQueue()
+    {
+        if (Queued is { Batch.Count: > 1 })
+        {
+            throw new TransactionAbortedException(CreateContentionError()) { IsFinal = true };
+        }
+
+        Queued?.Queue.Detach(Queued);
+    }
 
     private async ValueTask RunAttemptAsync(Func<ValueTask<bool>> body, int restarts)
     {

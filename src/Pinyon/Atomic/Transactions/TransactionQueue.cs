@@ -74,11 +74,12 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
         using (_lock.Enter())
         {
             List<QueuedTransaction> ready = [];
-            foreach (QueuedTransaction ended in leader.Batch)
+            foreach (QueuedTransaction ended in leader.Batch.Where(static each => !each.IsDetached))
             {
                 RemoveKeys(ended);
                 foreach (QueuedTransaction next in ended.Successors)
                 {
+                    if (next.IsDetached) continue;
                     next.ContendedOwner = leader.ContendedOwner ?? next.ContendedOwner;
                     if (--next.PredecessorCount == 0 && !next.IsInBatch) ready.Add(next);
                 }
@@ -110,6 +111,35 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
         }
 
         Wake(woken);
+    }
+
+    /// <summary>
+    /// Removes a transaction that waits for a slow holder of its keys, and lets all that wait behind it run at once.
+    /// Some of them may not need those keys, and a slow command must delay only its own keys.
+    /// </summary>
+    public void Detach(QueuedTransaction blocked)
+    {
+        List<QueuedTransaction> detached = [blocked];
+        using (_lock.Enter())
+        {
+            Invariant.Assert(blocked.Batch.Count == 1, "A blocked batch is split first.");
+            if (blocked.IsDetached) return;
+            blocked.IsDetached = true;
+            for (int i = 0; i < detached.Count; i++)
+            {
+                RemoveKeys(detached[i]);
+                foreach (QueuedTransaction next in detached[i].Successors.Where(static each => !each.IsDetached))
+                {
+                    next.IsDetached = true;
+                    next.IsInBatch = true;
+                    next.Batch = [next];
+                    next.ContendedOwner = null;
+                    detached.Add(next);
+                }
+            }
+        }
+
+        Wake(detached[1..]);
     }
 
     private static void Wake(List<QueuedTransaction> woken) => woken.ForEach(static each => each.Waiter!.SetResult());
@@ -191,9 +221,8 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
         foreach (ulong hash in ended.KeyHashes)
         {
             (QueuedTransaction? last, int count) = _keys[hash];
-            Invariant.Assert(count == 1 || last != ended, "The transactions on a key end in their order.");
             if (count == 1) _keys.Remove(hash);
-            else _keys[hash] = (last, count - 1);
+            else _keys[hash] = (last == ended ? null : last, count - 1);
         }
     }
 }

@@ -12,6 +12,10 @@ internal static class FailureCounter
         for (int i = 0; i < call.Outcomes.Length; i++)
         {
             if (call.Outcomes[i].Error?.Failure is not { } failure || IsAnswer(failure)) continue;
+
+            // A transaction repeats its failed calls, and counts only its own failure.
+            bool isControl = call.Operation is PeerOperation.ControlTransaction;
+            if (isControl || call.Items[i].Procedure?.Ticket is not null) continue;
             group.Counters.Failures.Add(1);
 
             // The owner has counted a miss if the read has failed while it waited for a loader.
@@ -21,6 +25,12 @@ internal static class FailureCounter
                 group.Analyzer.RecordFailedRead(call.Items[i].Key.Bytes.Span);
             }
         }
+    }
+
+    /// <summary>Counts a transaction that has failed.</summary>
+    public static void Count(CacheException error, LocalGroup group)
+    {
+        if (!IsAnswer(error.Failure)) group.Counters.Failures.Add(1);
     }
 
     // Returns whether an owner that works gives this error too.
