@@ -4,8 +4,8 @@ using Pinyon.TestKit;
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>
-/// Tests the failover guarantee with real processes: a node that joins, leaves or restarts fails no request and loses
-/// no entry.
+/// Tests the failover guarantee with real processes: a node that joins, leaves or restarts fails no request, loses no
+/// entry and causes no warning.
 /// </summary>
 [Collection(typeof(RunsAlone))]
 public sealed class MigrationTests(ITestOutputHelper output)
@@ -20,6 +20,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
     public async Task A_rolling_restart_fails_no_request_and_loses_no_entry(bool gossips)
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
+        foreach (ServerNode node in cluster.Nodes) node.Variables = [$"PINYON__PEER_SECRET={new string('7', 64)}"];
         foreach (ServerNode node in cluster.Nodes) await StartAsync(cluster, node, gossips);
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 3)));
         List<string> kept = [];
@@ -41,6 +42,9 @@ public sealed class MigrationTests(ITestOutputHelper output)
         }
 
         await ShouldHaveAsync(cluster, kept);
+        foreach (ServerNode node in cluster.Nodes) Signals.SendTerminate(node.Process.Id);
+        await Task.WhenAll(cluster.Nodes.Select(node => node.Process.ExitAsync(Cancellation)));
+        cluster.ShouldHaveNoWarnings();
     }
 
     [Fact]
@@ -68,6 +72,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
 
         report.Failed.ShouldBeEmpty();
         await ShouldHaveAsync(cluster, [.. load.AcknowledgedKeys], nodes: 2);
+        cluster.ShouldHaveNoWarnings();
     }
 
     [Fact]

@@ -75,7 +75,7 @@ public sealed class RunScriptTests
 
         string[] lines = script.Process.Output.Split('\n');
         lines.Count(line => line.Contains("is ready: ")).ShouldBe(3);
-        lines.Where(line => !line.Contains(" warn: ")).ShouldAllBe(line => line.Length <= 80);   // a slow start warns
+        lines.ShouldAllBe(line => line.Length <= 80);
     }
 
     [Fact]
