@@ -62,7 +62,7 @@ public sealed class AccountedSaveTests(PostgresServer postgres) : IClassFixture<
 
             string[] commands = await TraceAsync(() => SaveAsync(shop, how, round));
 
-            commands.Count(sql => !sql.StartsWith("UPDATE") && !sql.StartsWith("INSERT")).ShouldBe(1);
+            commands.Count(sql => sql[..6] is not ("UPDATE" or "INSERT")).ShouldBe(1);
             (await CountExpensiveAsync(shop, shelf: 2)).ShouldBeGreaterThan(count);
         }
 

@@ -101,7 +101,8 @@ public sealed class UnseenSourceTests : IAsyncLifetime
             })
             .AddHybridCache(options =>
             {
-                options.EntryOptionsByPrefix["k"] = new() { Expiration = reason.EndsWith("prefix") ? Hour : null };
+                options.EntryOptionsByPrefix["k"] =
+                    new() { Expiration = reason.EndsWith("prefix", StringComparison.Ordinal) ? Hour : null };
                 options.TrackDependencies = reason is not "no tracking";
             }));
         if (reason is "SetAsync") await Cache.SetAsync("key", ++_loads);
@@ -136,7 +137,8 @@ public sealed class UnseenSourceTests : IAsyncLifetime
         async Task<int> LoadAsync()
         {
             // Noticing a request must not begin a trace.
-            if (reason.StartsWith("HTTP")) (await _client.GetStringAsync("/trace")).ShouldBeEmpty();
+            bool sendsRequest = reason.StartsWith("HTTP", StringComparison.Ordinal);
+            if (sendsRequest) (await _client.GetStringAsync("/trace")).ShouldBeEmpty();
             return ++_loads;
         }
     }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Data.Common;
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
@@ -227,6 +228,7 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
         return new Verdict(Until: 0, isPending);
     }
 
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     private Task SearchContextsAsync()
     {
         using (_lock.Enter())

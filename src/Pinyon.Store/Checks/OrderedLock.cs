@@ -14,6 +14,9 @@ namespace Pinyon.Store.Checks;
 [SuppressMessage("ApiDesign", "RS0030", Justification = "This type replaces the banned constructor.")]
 internal readonly struct OrderedLock(LockRank rank)
 {
+    /// <summary>Justifies returning a task from a lock's scope, which an analyzer takes for a mistake.</summary>
+    public const string TaskOutlivesLock = "The scope only holds a lock, which the task does not need.";
+
     private readonly Lock _lock = new();
 
     /// <summary>Creates a lock under which no other lock is taken.</summary>

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
@@ -44,6 +45,7 @@ public sealed class LossRemedyTests
 
     internal sealed class Holder
     {
+        [SuppressMessage("CodeQuality", "IDE0052", Justification = "The comparison of copies reads the field.")]
         private int _secret;
 
         [JsonIgnore]

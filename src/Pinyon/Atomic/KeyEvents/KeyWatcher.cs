@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -91,6 +92,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     /// Replaces the watched prefixes, which apply to all databases. The task completes when the reachable owners have
     /// them, and never fails.
     /// </summary>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task WatchPrefixesAsync(IReadOnlyCollection<CacheKey> prefixes)
     {
         using (_lock.Enter())

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Pinyon.Primitives;
 
 /// <summary>
@@ -25,6 +27,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
     /// Counts <paramref name="bytes"/> against the rate limit, and waits until enough time has passed to send those
     /// bytes and all previously counted bytes at the permitted rate.
     /// </summary>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task ThrottleAsync(long bytes, CancellationToken cancellationToken)
     {
         if (bytesPerSecond == 0) return Task.CompletedTask;

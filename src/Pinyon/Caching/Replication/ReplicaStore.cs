@@ -210,11 +210,12 @@ internal sealed class ReplicaStore(
     /// <summary>Marks the tombstones of dropped entries, so that every later owner can explain their misses.</summary>
     public void MarkDropped(Span<PeerItem> items)
     {
-        foreach (ref PeerItem item in items)
+        for (int i = 0; i < items.Length; i++)
         {
+            PeerItem item = items[i];
             if (item is not { State: { IsRemoved: true } state, TimeToLive: > 0 }) continue;
             bool isDropped = Analyzer?.FindRemoval(item.Key.Hash).Cause is MissCause.Dropped;
-            if (isDropped) item = item with { State = state with { IsDropped = true } };
+            if (isDropped) items[i] = item with { State = state with { IsDropped = true } };
         }
     }
 

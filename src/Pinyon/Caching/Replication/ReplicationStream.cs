@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Placement;
 
 namespace Pinyon.Replication;
@@ -124,6 +125,7 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     /// Completes when the member has accepted all queued keys of the given slots, which must receive no more writes.
     /// The task of an earlier flush never completes after this call.
     /// </summary>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task FlushAsync(SlotSet slots)
     {
         using (_lock.Enter())

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 
 namespace Pinyon.Views;
 
@@ -32,6 +33,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     /// Pings the member. Callers that arrive while a ping is in flight share a single follow-up ping.
     /// </summary>
     /// <returns>True if the member is reachable.</returns>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task<bool> ProbeAsync()
     {
         using (_lock.Enter())

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Diagnostics;
@@ -66,6 +67,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     public bool IsOverdue { get; set; }
 
     /// <summary>A task that completes when the node serves.</summary>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task Opened
     {
         get

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Groups;
 using Pinyon.Invalidation;
 using Pinyon.Messages;
@@ -72,6 +73,7 @@ internal sealed class ClientNodeRequestHandler(
         return new PeerReply(RingChecksum: 0, node.Clock.Now, Array.ConvertAll(request.Items, _ => result));
     }
 
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     private Task DeliverOnceAsync(PeerRequest request)
     {
         // The publisher has notified its own subscribers.

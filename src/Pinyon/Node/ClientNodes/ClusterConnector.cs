@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
@@ -91,6 +92,7 @@ internal sealed class ClusterConnector(
         return Task.WhenAll(links.Select(link => link.TrySendAsync(CreateHeartbeat(link), LinkProber.PingTimeout)));
     }
 
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task RefreshAsync()
     {
         using (_lock.Enter()) return _refresh = _refresh is { IsCompleted: false } ? _refresh : RunRefreshAsync();
@@ -107,6 +109,7 @@ internal sealed class ClusterConnector(
     /// <summary>
     /// Repeats a failed attempt to connect if this process has been frozen since, because the outage may be over.
     /// </summary>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task CatchUpAsync()
     {
         using (_lock.Enter())
@@ -180,6 +183,7 @@ internal sealed class ClusterConnector(
     }
 
     // Returns the latest search. It runs apart from the refresh, for which requests may wait.
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     private Task SearchForwardsIfDueAsync()
     {
         using (_lock.Enter())
@@ -255,6 +259,7 @@ internal sealed class ClusterConnector(
     }
 
     // Publishes the topology that the members agree on, or else the discovered one. Updates run one at a time.
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     private Task UpdateViewAsync(Topology? discovered)
     {
         using (_lock.Enter()) return _update = UpdateAsync(_update);

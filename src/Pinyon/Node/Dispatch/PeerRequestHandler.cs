@@ -127,10 +127,10 @@ internal sealed class PeerRequestHandler(
             return;
         }
 
-        foreach (ref PeerResult result in results)
+        for (int i = 0; i < results.Length; i++)
         {
-            if (result.Detail is not KeyUsage { MissCause: > MissCause.Invalidated } usage) continue;
-            result = result with { Detail = usage with { MissCause = MissCause.NoRecord } };
+            if (results[i].Detail is not KeyUsage { MissCause: > MissCause.Invalidated } usage) continue;
+            results[i] = results[i] with { Detail = usage with { MissCause = MissCause.NoRecord } };
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Pinyon.Placement;
 using Pinyon.Reports;
@@ -83,6 +84,7 @@ internal sealed class RedisClusterDirectory(ViewPublisher views, ReportCollector
     /// Requests the missing addresses, and pings the members. A node whose clients send each command to the owner has
     /// no traffic to the other members, and would otherwise not notice that one of them is down.
     /// </summary>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task RefreshAsync()
     {
         using (_lock.Enter())

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Views;
 
 namespace Pinyon.Reports;
@@ -21,6 +22,7 @@ internal sealed class ClusterPortLookup(MemberLink link, ReportCollector reports
     private Answer? Current => _answer is { } answer && answer.RunId == link.RunId ? answer : null;
 
     /// <summary>Asks the member if its last answer is too old. Concurrent callers share the request.</summary>
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     public Task UpdateAsync()
     {
         bool isFresh = Current is { } answer && time.GetElapsedTime(answer.ReceivedAt) < answer.ValidFor;

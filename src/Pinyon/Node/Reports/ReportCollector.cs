@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Analysis;
 using Pinyon.Messages;
 using Pinyon.Values;
@@ -74,6 +75,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
     public async Task<MemberReport?> RequestAsync(Member member) =>
         (await AskAsync(member, views.Current, ReportKind.Plain)).Report;
 
+    [SuppressMessage("Usage", "MA0100", Justification = OrderedLock.TaskOutlivesLock)]
     private Task<ClusterReport> JoinCollectionAsync(ReportKind kind)
     {
         using (_lock.Enter()) return _running.GetValueOrDefault(kind) ?? (_running[kind] = RunCollectionAsync(kind));
