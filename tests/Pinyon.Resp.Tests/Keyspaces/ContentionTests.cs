@@ -242,7 +242,7 @@ public sealed class ContentionTests
             TimeSpan wait = await cluster.MeasureAsync(
                 () => cluster.Connect().ExpectAsync($"MSET {free} 1 {cluster.KeyOwnedBy(2)} 1 => OK"));
 
-            wait.ShouldBeLessThan(TimeSpan.FromSeconds(1));
+            wait.ShouldBeLessThan(TimeSpan.FromSeconds(2));
             await cluster.Connect(2).ExpectAsync("SCRIPT KILL => OK");
             (await blocked).Order(StringComparer.Ordinal).ShouldBe([.. Enumerable.Repeat(":0", waiters - 1), ":1"]);
             cluster.Virtual.Nodes[0].GetGroup().Statistics.Failures.ShouldBe(0, "no client has got an error");

@@ -96,13 +96,8 @@ internal sealed class SlotCoordinator(
     };
 
     /// <inheritdoc cref="SeparationDetector.Separation"/>
-    public Separation? Separation
-    {
-        get
-        {
-            using (_lock.Enter()) return _separation.Separation;
-        }
-    }
+    /// <remarks>Reports read it on I/O threads, which must not wait for the state machine's lock.</remarks>
+    public Separation? Separation { get; private set; }
 
     /// <summary>The latest scan of each running migration.</summary>
     public IEnumerable<SlotScan> MigrationScans =>
@@ -657,6 +652,7 @@ internal sealed class SlotCoordinator(
         machine.ApplyRecordedEvents();
         _separation.Update(machine, node.Time.Now);
         machine.IsCutOff = _separation.IsCutOff;
+        Separation = _separation.Separation;
         _hasChanged = false;
         _hasDeferredStatuses = false;
         _areRequestsWaiting = false;
