@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
 
@@ -72,6 +73,51 @@ public sealed class DashboardOutageTests(Chromium chromium)
         await Expect(page.Locator("#status")).ToHaveTextAsync("ready");
         await Expect(page.Locator("#members-up")).ToHaveTextAsync("3 of 3");
         chromium.Errors.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task An_application_that_is_cut_off_does_not_look_ready()
+    {
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        string[] members = [$"web1=127.0.0.1:{Ports.Next()}", .. cluster.Nodes.Select(node => node.Entry)];
+        await using var web =
+            new WebNode(pinyon => pinyon.UseStatic(members).Configure(options => options.MinMembers = 2));
+        web.App.MapPinyonDashboard("/admin/cache").AllowAnonymous();
+        await Task.WhenAll(cluster.Nodes
+            .Select(node => node.StartAsync("--memory", "64MB", "--static", string.Join(',', members)))
+            .Append(web.StartAsync()));
+        IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}admin/cache");
+        await Expect(page.Locator("#status")).ToHaveTextAsync("ready");
+        await Expect(page.Locator("#scope")).ToContainTextAsync("3 members");
+
+        foreach (ServerNode node in cluster.Nodes) Signals.Freeze(node.Process.Id);
+        await Expect(page.Locator("#problem")).ToContainTextAsync("cut off");
+        await Assert.ThrowsAsync<CacheException>(() => web.Group.GetAsync("pine", Cancellation).AsTask());
+
+        await Expect(page.Locator("#status")).ToHaveTextAsync("failing");
+        await Expect(page.Locator("#status")).ToHaveCSSAsync("color", Red);
+        await ShouldShowFailuresAsync(page, count: 1);
+        chromium.Errors.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task The_misses_after_the_crash_of_an_owner_without_replicas_name_the_changed_owner()
+    {
+        await using LocalCluster cluster = await LocalCluster.StartAsync("--memory", "64MB", "--replicas", "0");
+        await cluster.SettledAsync();
+        (await cluster.PostAsync(cluster.Nodes[0], """{"pine": 1}""")).Dispose();
+        int owner = await cluster.FindOwnerAsync("pine");
+        ServerNode survivor = cluster.Nodes[(owner + 1) % 3];
+        IPage page = await chromium.OpenAsync($"{survivor.Http}ui/");
+        Signals.SendKill(cluster.Nodes[owner].Process.Id);
+        await Expect(page.Locator("#members-up")).ToHaveTextAsync("2 of 3");
+
+        await page.LookUpAsync("default", "pine");
+        await Expect(page.Locator("#verdict")).ToContainTextAsync("Its owner failed");
+        (await cluster.GetAsync(survivor, "v1/groups/default/keys/pine")).Dispose();
+
+        await Expect(page.Locator("#causes div", new() { HasText = "owner changed" })).ToContainTextAsync("100%");
+        await Chromium.ShouldBeAccessibleAsync(page);
     }
 
     [Fact]

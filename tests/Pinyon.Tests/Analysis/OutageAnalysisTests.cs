@@ -162,7 +162,7 @@ public sealed class OutageAnalysisTests
             await cluster.PassAsync(20_000);
 
             (await cluster.GetAsync('a', key)).ShouldBeNull();
-            cluster['a'].Statistics.Migration.EntriesDropped.ShouldBePositive();
+            (await ExplainAsync(cluster, 'a', key)).ShouldBe("dropped");
         });
 
     [Fact]
