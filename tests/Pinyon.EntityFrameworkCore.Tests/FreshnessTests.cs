@@ -34,7 +34,10 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
     [MemberData(nameof(Runs))]
     public async Task Every_cached_result_is_fresh_after_each_commit(DatabaseKind kind, int seed)
     {
-        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind), 3);
+        // Entries do not age, so only a commit can explain a load, and no expiration can hide a missed removal.
+        var clock = new FakeTimeProvider();
+        await using Shop shop = await Shop.StartAsync(
+            await databases.NewAsync(kind), 3, pinyon => pinyon.Services.AddSingleton<TimeProvider>(clock));
         var random = new Random(seed);
         (string Change, Ending Ending)[] steps =
         [
