@@ -27,7 +27,6 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
     private int _commands;
 
     /// <summary>The readings of PostgreSQL's counters that no kind of page has been charged with yet.</summary>
-    private int _polls;
 
     /// <summary>Creates the tables, sends the requests, and prints the counts by kind of page as JSON.</summary>
     public static async Task RunAsync(string postgres, int requests)
@@ -56,9 +55,7 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
             Sample = (ref _) => ActivitySamplingResult.AllData,
             ActivityStopped = activity =>
             {
-                if (activity.GetTagItem("db.query.text") is not string sql) return;
-                if (sql.Contains("pg_current_snapshot", StringComparison.Ordinal)) Interlocked.Increment(ref _polls);
-                else Interlocked.Increment(ref _commands);
+                if (activity.GetTagItem("db.query.text") is string) Interlocked.Increment(ref _commands);
             },
         };
         ActivitySource.AddActivityListener(listener);
@@ -116,7 +113,6 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
         Counts counts = _counts.TryGetValue(kind, out Counts? known) ? known : _counts[kind] = new Counts();
         counts.Requests++;
         counts.Queries += queries;
-        counts.Polls += Interlocked.Exchange(ref _polls, 0);
         if (isHit) counts.Hits++;
         if (page != fresh) counts.Stale++;
         if (_previousPages.GetValueOrDefault(key) == fresh) counts.PossibleHits++;
@@ -180,10 +176,5 @@ internal sealed class BlogWorkload(HybridCache cache, IDbContextFactory<BlogData
 
         /// <summary>The commands of the factories.</summary>
         public int Queries { get; set; }
-
-        /// <summary>
-        /// The readings of PostgreSQL's counters, of which only the sum over all pages has a meaning.
-        /// </summary>
-        public int Polls { get; set; }
     }
 }
