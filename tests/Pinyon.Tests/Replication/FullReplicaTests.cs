@@ -54,6 +54,7 @@ public sealed class FullReplicaTests
 
         replica.GetGroup(group.Name).Statistics.UnstoredCopies.ShouldBe(2);
         replica.FindProblem(HealthProblem.UnstoredCopies).ShouldNotBeNull().ShouldContain("too large");
+        await log.WaitForEventAsync("47 CopiesTooLarge");
         log.Events.Where(name => name.Contains("Copies", StringComparison.Ordinal)).ShouldBe(["47 CopiesTooLarge"]);
     }
 

@@ -54,7 +54,10 @@ internal sealed class SharedGroupDetector(NodeContext node)
         foreach (SharedGroup group in shared.ExceptBy(_reportedGroups, each => each.Group, StringComparer.Ordinal))
         {
             if (node.IsClient && !own.Groups.ContainsKey(group.Group)) continue;
-            NodeLog.GroupShared(node.Logger, group.Application, group.OtherApplication, group.Group);
+
+            // The caller holds the lock of the groups.
+            node.Tasks.Defer(
+                () => NodeLog.GroupShared(node.Logger, group.Application, group.OtherApplication, group.Group));
         }
 
         _reportedGroups = Array.ConvertAll(shared, each => each.Group);

@@ -41,7 +41,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private readonly GossipNode _node;
     private readonly MutableMembership _members;
     private readonly LogThrottle _dropLogThrottle = new();
-    private readonly ThrottledCounterLog _failureLog;
+    private readonly LogThrottle _failureLogThrottle = new();
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly BackgroundTasks _tasks;
     private readonly ITimer _timer;
@@ -56,7 +56,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private volatile Member? _conflictingMember;
 
     private long _droppedCount;
-    private Exception? _lastTickException;
     private Exception? _sendFailure;
     private long _failedTickCount;
     private long _publishedChangeCount = -1;
@@ -100,7 +99,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
             options.Seeds,
             new Random((int)options.Self.RunId),
             now: 0);
-        _failureLog = new ThrottledCounterLog(count => GossipLog.GossipFailed(_logger, count, _lastTickException!));
         _timer = Ticker.Create(time, "pinyon gossip", Tick);
         if (!options.WaitForJoin) Start();
     }
@@ -284,11 +282,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         {
             // Log the exception instead of rethrowing it, because an unhandled exception in a timer callback terminates
             // the process.
-            using (_lock.Enter())
-            {
-                _lastTickException = error;
-                _failureLog.LogIfDue(++_failedTickCount, Now);
-            }
+            long failures;
+            using (_lock.Enter()) failures = _failureLogThrottle.TakeIncrease(++_failedTickCount, Now);
+            if (failures > 0) GossipLog.GossipFailed(_logger, failures, error);
         }
 
         using (_lock.Enter()) Schedule(isTick: true);
