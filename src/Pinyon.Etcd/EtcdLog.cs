@@ -24,7 +24,7 @@ internal static partial class EtcdLog
     public static partial void DeregistrationFailed(ILogger logger, string reason);
 
     [LoggerMessage(55, LogLevel.Warning,
-        "etcd did not respond during startup. This node finds no other member until etcd responds, and keeps "
+        "etcd did not respond during startup. This node serves nothing until etcd responds, and keeps "
         + "retrying. Check that the etcd endpoints are correct and reachable.")]
     public static partial void JoinTimedOut(ILogger logger);
 

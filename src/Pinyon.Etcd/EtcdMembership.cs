@@ -31,6 +31,12 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
+    /// How long the running members need to register again after an outage of etcd, which exceeds the longest delay of
+    /// their <see cref="Backoff"/>.
+    /// </summary>
+    private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(3);
+
+    /// <summary>
     /// The timeout for deregistering this member when it leaves, applied to each etcd endpoint that is tried.
     /// </summary>
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(1);
@@ -46,12 +52,16 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
     private readonly IMemberProbe _probe;
     private readonly TaskCompletionSource _registered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _unavailable = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lazy<Task> _running;
     private ImmutableList<string> _peers;
     private volatile TaskCompletionSource _peerAdded = new();
+    private ImmutableHashSet<Uri> _unavailableEndpoints = [];
     private long _leaseId;
+    private long _registeredAt;
     private volatile bool _isRegistered;
+    private volatile bool _hasStartedWithoutEtcd;
 
     /// <summary>The running node that is registered under this node's name, or null.</summary>
     private volatile Member? _conflictingMember;
@@ -98,7 +108,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public bool IsSeparated => _conflictingMember is not null;
+    public Member? ConflictingMember => _conflictingMember;
 
     /// <inheritdoc/>
     public string? Problem
@@ -113,6 +123,23 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
     }
 
     /// <inheritdoc/>
+    public FoundingObstacle? FoundingObstacle
+    {
+        get
+        {
+            if (!_hasStartedWithoutEtcd) return null;
+            if (!_isRegistered || !_listed.Task.IsCompleted)
+            {
+                return new("this node is not registered in etcd", "Check that etcd is reachable.");
+            }
+
+            return _time.GetElapsedTime(Volatile.Read(ref _registeredAt)) < RecoveryTime
+                ? new("etcd has only just answered", "Running members register again within seconds.")
+                : null;
+        }
+    }
+
+    /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
         _members.WatchAsync(cancellationToken);
 
@@ -121,18 +148,20 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
     {
         CallerContext.LeaveInAsyncMethod();
         _ = _running.Value;
-        try
+        var joined = Task.WhenAll(_registered.Task, _listed.Task);
+        await Task.WhenAny(joined, _unavailable.Task).CompletesWithinAsync(JoinTimeout, _time, cancellationToken);
+        if (joined.IsCompleted)
         {
-            await Task.WhenAll(_registered.Task, _listed.Task).WaitAsync(JoinTimeout, _time, cancellationToken);
+            await joined;
+            return;
         }
-        catch (TimeoutException)
-        {
-            // Give up waiting for etcd and mark the registration as complete, so that a name conflict that is found
-            // later is logged instead of being thrown to a caller that has moved on. If the registration has already
-            // completed, await it, so that a name conflict that was found just now is thrown.
-            if (!_registered.TrySetResult()) await _registered.Task;
-            EtcdLog.JoinTimedOut(_logger);
-        }
+
+        // Give up waiting for etcd and mark the registration as complete, so that a name conflict that is found later
+        // is logged instead of being thrown to a caller that has moved on. If the registration has already completed,
+        // await it, so that a name conflict that was found just now is thrown.
+        if (!_registered.TrySetResult()) await _registered.Task;
+        _hasStartedWithoutEtcd = true;
+        EtcdLog.JoinTimedOut(_logger);
     }
 
     /// <summary>
@@ -240,10 +269,18 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
                 {
                     EtcdLog.OperationFailed(_logger, operationName, etcd.Endpoint, EtcdConnection.Describe(exception));
                 }
+
+                if (exception is RpcException { StatusCode: StatusCode.Unavailable }) RecordUnavailable(etcd.Endpoint);
             }
 
             await DelayAsync(backoff.NextDelay());
         }
+    }
+
+    private void RecordUnavailable(Uri endpoint)
+    {
+        ImmutableInterlocked.Update(ref _unavailableEndpoints, endpoints => endpoints.Add(endpoint));
+        if (_unavailableEndpoints.Count == _connectionFactory.EndpointCount) _unavailable.TrySetResult();
     }
 
     private async Task RegisterAsync(EtcdConnection etcd, Backoff backoff, CancellationToken cancellationToken)
@@ -259,9 +296,10 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
         _leaseId = await etcd.GrantLeaseAsync(_leaseTime, cancellationToken);
         await PutRegistrationAsync(etcd, MemberState.Alive, cancellationToken);
         backoff.Reset();
+        Volatile.Write(ref _registeredAt, _time.GetTimestamp());
         _isRegistered = true;
-        _conflictingMember = null;
         _members.SetSeparated(false);
+        _conflictingMember = null;
         EtcdLog.Registered(_logger, etcd.Endpoint);
         _registered.TrySetResult();
         do
@@ -316,8 +354,8 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscovery, 
     }
 
     /// <summary>
-    /// Fails the join after a name conflict. If this node has already joined and may be serving clients, it continues
-    /// as a cluster of its own instead, until a later attempt to register finds the name free.
+    /// Fails the join after a name conflict. If this node has already started, it lists only itself instead, until a
+    /// later attempt to register finds the name free.
     /// </summary>
     private void YieldName(Member conflictingMember)
     {

@@ -20,6 +20,8 @@ internal sealed partial class ExpectedMembersWaiter(
 
     private string? DiscoveryProblem => node.Api.Health.DiscoveryProblem;
 
+    private bool IsWaitingToJoin => node.Api.Health.JoinObstacle is not null;
+
     /// <exception cref="MissingMembersException">A member has not registered in time.</exception>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -37,6 +39,12 @@ internal sealed partial class ExpectedMembersWaiter(
 
             await Task.Delay(PollInterval, time, cancellationToken);
             missing = ListMissingMembers();
+        }
+
+        // After a late answer from etcd, the join follows the registrations.
+        while (options.Node.MinMembers == 1 && IsWaitingToJoin && deadline.Remaining > TimeSpan.Zero)
+        {
+            await Task.Delay(PollInterval, time, cancellationToken);
         }
 
         LogComplete(logger);

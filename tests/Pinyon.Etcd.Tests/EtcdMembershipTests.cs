@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Membership;
 using static Pinyon.Etcd.Tests.EtcdMembers;
@@ -12,6 +14,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     private readonly EtcdMembers _members = new();
     private readonly ManualTimeProvider _time = new();
     private readonly Dictionary<string, EtcdMembership> _others = [];
+    private readonly TcpListener _silent = new(IPAddress.Loopback, 0);
     private EtcdServer _etcd = null!;
 
     public async ValueTask InitializeAsync() => _etcd = await EtcdServer.StartAsync();
@@ -20,6 +23,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     {
         await _members.DisposeAsync();
         await _etcd.DisposeAsync();
+        _silent.Dispose();
     }
 
     [Fact]
@@ -141,8 +145,11 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         return true;
     }
 
-    protected override IMembershipProvider StartUnanswered() => _members.Join(
-        "a", new EtcdOptions { Endpoints = [new Uri($"http://127.0.0.1:{Ports.Next()}")] }, _time);
+    protected override IMembershipProvider StartUnanswered()
+    {
+        _silent.Start();
+        return _members.Join("a", new EtcdOptions { Endpoints = [new Uri($"http://{_silent.LocalEndpoint}")] }, _time);
+    }
 
     protected override async Task<bool> TryFailAsync(IMembershipProvider source)
     {

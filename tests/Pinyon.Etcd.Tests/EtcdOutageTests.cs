@@ -37,6 +37,20 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_member_that_starts_during_an_outage_may_found_a_cluster_only_after_it_has_registered()
+    {
+        await _etcd.KillAsync();
+        EtcdMembership a = _members.Join("a", _etcd.Endpoint);
+
+        await a.JoinAsync(TestContext.Current.CancellationToken);
+        a.FoundingObstacle.ShouldNotBeNull().HasTimeout.ShouldBeFalse();
+        await _etcd.RestartAsync();
+
+        await TestKit.Wait.UntilAsync(() => a.FoundingObstacle is null);
+        (await _etcd.ControlAsync("get", KeyOf("a"))).ShouldContain("address");
+    }
+
+    [Fact]
     public async Task A_full_etcd_database_is_logged_only_once()
     {
         await _etcd.KillAsync();

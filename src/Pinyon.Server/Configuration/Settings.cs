@@ -144,7 +144,8 @@ internal static class Settings
     [
         new("--join HOST:PORT,...", "The addresses of existing members through which this node joins a cluster that "
             + "uses gossip. One reachable member is enough, and the list may include this node. A node that reaches no "
-            + "member within 5 s keeps trying, and serves alone unless --min-members forbids that.",
+            + "member keeps trying. Unless --min-members forbids that, it serves alone after 5 s if all addresses "
+            + "refuse connections, and otherwise after 60 s.",
             "Gossip needs no member list, and detects a failed member in 5 to 14 s. List several members, so that a "
             + "node can start while one of them is down.")
             { Key = nameof(PinyonOptions.Seeds), Summary = "Peer addresses of members to join" },
@@ -159,8 +160,8 @@ internal static class Settings
             + "member does not renew it for 5 s. To change that time, set the configuration key Etcd:LeaseTime (2s to "
             + "1h), which has no flag.",
             "You must operate an etcd cluster. In return, all members see a change within milliseconds, and a failed "
-            + "member is removed after 5 to 10 s. While etcd is unavailable, membership does not "
-            + "change.") { Key = "Etcd:Endpoints" },
+            + "member is removed after 5 to 10 s. While etcd is unavailable, membership does not change, and a "
+            + "starting node waits.") { Key = "Etcd:Endpoints" },
         new("--etcd-ca FILE", "The CA certificate (PEM) that verifies etcd over https://.")
             { Key = $"Etcd:{nameof(EtcdOptions.CaCertificateFile)}", DefaultText = "the CAs that the machine trusts" },
         new("--etcd-cert FILE", "This node's client certificate (PEM) for etcd, followed by any intermediate "

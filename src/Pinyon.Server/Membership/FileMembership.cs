@@ -74,10 +74,9 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
 
     string? IDiscovery.Problem => null;
 
-    string? IDiscovery.FoundingObstacle => _hasSettled
+    FoundingObstacle? IDiscovery.FoundingObstacle => _hasSettled
         ? null
-        : "The file of --members-file has just changed, and may be incomplete. This node waits until it has been "
-            + "unchanged for two seconds.";
+        : new("the file of --members-file has just changed", "The file must be unchanged for two seconds.");
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>

@@ -13,7 +13,11 @@ public sealed class FoundingTests
     [Theory]
     [InlineData(AddressState.Vacant, "abcxy", 2, true)]
     [InlineData(AddressState.Silent, "axy", 2, false)]
-    [InlineData(AddressState.Silent, "abcxy", 1, true)]
+    [InlineData(AddressState.Vacant, "abcxy", 1, true)]
+    [InlineData(AddressState.Silent, "abcxy", 1, false)]
+    [InlineData(AddressState.Unresolved, "axy", 2, true)]
+    [InlineData(AddressState.Unresolved, "axy", 1, false)]
+    [InlineData(AddressState.Answers, "axy", 1, false)]
     [InlineData(AddressState.Answers, "axy", 2, false)]
     [InlineData(AddressState.RefusesCredentials, "axy", 2, true)]
     [InlineData(AddressState.RefusesCredentials, "abxy", 2, false)]
@@ -29,17 +33,57 @@ public sealed class FoundingTests
         cluster['y'].Views.LocalState.StartGate.IsOpen.ShouldBe(founds);
     });
 
-    [Fact]
-    public void The_wait_for_a_silent_address_is_bounded_and_logged() => Run("", AddressState.Silent, async cluster =>
+    [Theory]
+    [InlineData(AddressState.Silent, 2)]
+    [InlineData(AddressState.Silent, 1)]
+    [InlineData(AddressState.Unresolved, 1)]
+    internal void The_wait_for_an_address_is_bounded_and_logged(AddressState others, int minMembers) =>
+        Run("", others, async cluster =>
+        {
+            cluster.MinMembers = minMembers;
+            await StartPairAsync(cluster, "axy");
+            cluster.Log.Texts.ShouldContain(line => line.Contains("waits up to 60 s"));
+
+            await cluster['x'].Views.LocalState.StartGate.Opened;
+
+            cluster.Time.Elapsed.TotalSeconds.ShouldBeInRange(60, 70);
+            cluster.Log.Texts.ShouldContain(line => line.Contains("founds a new cluster"));
+        });
+
+    [Theory]
+    [InlineData(true, 1, true, true)]
+    [InlineData(false, 1, false, true)]
+    [InlineData(true, 2, false, false)]
+    [InlineData(false, 2, false, false)]
+    public void An_obstacle_from_discovery_keeps_an_application_unready_for_a_minute_unless_members_are_missing(
+        bool hasTimeout, int minMembers, bool founds, bool isReady) => Run("", AddressState.Vacant, async cluster =>
     {
-        await StartPairAsync(cluster, "axy");
-        cluster.Log.Texts.ShouldContain(line => line.Contains("Not founding a cluster yet"));
+        var discovery = new ScriptedDiscovery { FoundingObstacle = new("it is down", "") { HasTimeout = hasTimeout } };
+        cluster.MinMembers = minMembers;
+        cluster.WrapMembership = discovery.Wrap;
+        cluster.Start("x", "x");
 
-        await cluster['x'].Views.LocalState.StartGate.Opened;
+        await cluster.PassAsync(59_000);
+        cluster['x'].Api.Health.JoinObstacle.ShouldNotBeNull();
+        cluster['x'].Api.Health.IsJoinOverdue.ShouldBeFalse();
 
-        cluster.Time.Elapsed.TotalSeconds.ShouldBeInRange(60, 70);
-        cluster.Log.Texts.ShouldContain(line => line.Contains("founds a new cluster"));
+        await cluster.PassAsync(2_000);
+        cluster['x'].Views.LocalState.StartGate.IsOpen.ShouldBe(founds);
+        cluster['x'].Api.Health.IsJoinOverdue.ShouldBe(isReady);
     });
+
+    [Fact]
+    public void An_obstacle_from_discovery_does_not_keep_a_node_from_a_cluster_that_it_reaches() =>
+        Run("a", AddressState.Vacant, async cluster =>
+        {
+            cluster.MinMembers = 1;
+            cluster.WrapMembership = new ScriptedDiscovery { FoundingObstacle = new("it is down", "") }.Wrap;
+            cluster.Start("x", "ax", isReady: false);
+
+            await cluster['x'].JoinAsync();
+
+            cluster['x'].Views.LocalState.StartGate.IsOpen.ShouldBeTrue();
+        });
 
     [Fact]
     public void New_nodes_get_the_entries_of_a_cluster_that_was_silent() =>

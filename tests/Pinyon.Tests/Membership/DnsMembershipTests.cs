@@ -298,6 +298,19 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
+    public async Task A_failed_first_lookup_ends_the_join_at_once_and_delays_founding_until_one_succeeds()
+    {
+        _answer = null;
+        await using DnsMembership source = Start(ResolveAsync);
+
+        await source.JoinAsync(Cancellation);
+        source.FoundingObstacle.ShouldNotBeNull().HasTimeout.ShouldBeTrue();
+
+        Answer("10.0.0.1");
+        source.FoundingObstacle.ShouldBeNull();
+    }
+
+    [Fact]
     public async Task A_join_is_rejected_if_an_older_node_has_the_same_name()
     {
         (_answer, _living[Older]) = (["10.0.0.1", Older], "a");

@@ -71,6 +71,9 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>Decorates the transports of the nodes that start from now on.</summary>
     public Func<IPeerTransport, IPeerTransport> WrapTransport { get; set; } = transport => transport;
 
+    /// <summary>Decorates the member lists of the nodes that start from now on.</summary>
+    public Func<IMembershipProvider, IMembershipProvider> WrapMembership { get; set; } = list => list;
+
     public PinyonNode this[char name] => _nodes[$"{name}"];
 
     /// <summary>Runs a test in which time advances automatically whenever every node is waiting.</summary>
@@ -143,7 +146,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         var node = new PinyonNode(new PinyonNodeOptions
         {
             Name = name,
-            Membership = list,
+            Membership = WrapMembership(list),
             Client = char.IsUpper(name[0]) ? new ClientNodeOptions(ServerAddresses ?? ListedAddresses()) : null,
             HasLocalCache = HasLocalCache,
             Transport = WrapTransport(Transport.CreateSender(member, time)),

@@ -66,7 +66,7 @@ internal sealed class AddressProbe(PeerConnectionOptions options) : IAddressProb
     private async Task<ProbedAddress> ProbeAsync(Target target, CancellationToken cancellationToken)
     {
         HostPort endpoint = target.Endpoint;
-        if (!IPAddress.IsValid(endpoint.Host)) return new(endpoint, AddressState.Vacant);
+        if (!IPAddress.IsValid(endpoint.Host)) return new(endpoint, AddressState.Unresolved);
         try
         {
             return new(endpoint, AddressState.Answers) { NodeName = await ReadNameAsync(target, cancellationToken) };

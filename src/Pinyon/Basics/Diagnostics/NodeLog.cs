@@ -54,9 +54,6 @@ internal static partial class NodeLog
         + "Other instances can serve those entries until they expire, unless you clear the group.")]
     public static partial void PendingRemovalsLost(ILogger logger, int count, string group);
 
-    [LoggerMessage(68, LogLevel.Information, "Not founding a cluster yet: {Address} {State}.")]
-    public static partial void FoundingDelayed(ILogger logger, HostPort address, string state);
-
     [LoggerMessage(98, LogLevel.Warning, "{Node} No data is exchanged with it. " + ProtocolVersions.Remedy)]
     public static partial void IncompatibleNode(ILogger logger, string node);
 

@@ -32,8 +32,11 @@ internal enum AddressState
     /// <summary>A node with this node's cluster name has accepted the credentials.</summary>
     Answers,
 
-    /// <summary>The connection was refused, the node there lists other members, or the name is unknown.</summary>
+    /// <summary>The connection was refused, or the node there lists other members.</summary>
     Vacant,
+
+    /// <summary>The host name does not resolve. DNS may be failing while a member runs there.</summary>
+    Unresolved,
 
     /// <summary>A node with another cluster name has answered.</summary>
     OtherCluster,

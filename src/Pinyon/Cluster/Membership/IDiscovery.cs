@@ -10,14 +10,17 @@ internal interface IDiscovery
     /// </summary>
     string? Problem => null;
 
-    /// <summary>Whether this node continues without its cluster, because another node has its name.</summary>
-    bool IsSeparated => false;
+    /// <summary>
+    /// The running node whose name keeps this node out of its cluster, or null. This node serves nothing meanwhile. A
+    /// provider sets this before it shrinks its member list, and resets it after it has restored the list.
+    /// </summary>
+    Member? ConflictingMember => null;
 
     /// <summary>The addresses at which the provider looks for members that it does not list yet.</summary>
     IEnumerable<HostPort> ContactAddresses => [];
 
     /// <summary>Why the member list may still be incomplete, so that this node founds no cluster, or null.</summary>
-    string? FoundingObstacle => null;
+    FoundingObstacle? FoundingObstacle => null;
 
     /// <summary>The registry of all processes, if the provider is one.</summary>
     IMemberRegistry? Registry => null;

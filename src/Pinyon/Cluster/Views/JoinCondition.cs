@@ -22,9 +22,10 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     // * If some addresses answer, and all of them with another cluster name, this node's name is probably the mistake.
     // * If an address refuses the credentials, founding needs a majority of all addresses.
     // * If an address is silent, or has a node that does not answer as a member yet, founding waits for a bounded time.
-    //   A minimum of 1 permits serving alone, and so skips this wait, unless a node has refused this one before.
+    //   So it does for a host name that does not resolve, unless a minimum above 1 has been met without that host.
     //
-    // An address that refuses the connection has no running node, so a cold start does not wait.
+    // An address that refuses the connection has no running node, so a cold start does not wait. Discovery can report a
+    // FoundingObstacle of its own, as long as it has no list of addresses.
     //
     // A registry of all processes replaces these guesses. Founding then waits until each registered process answers,
     // without a time limit.
@@ -84,21 +85,34 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     }
 
     /// <summary>Returns an address that keeps this node from founding a cluster, or null.</summary>
-    /// <param name="founders">The names of this node and of the members that answer its pings.</param>
-    /// <param name="probed">The other addresses from discovery.</param>
+    /// <param name="answered">The members that answer this node's pings.</param>
     /// <param name="mayWait">Whether to wait for addresses at which a cluster may be running.</param>
-    private static ProbedAddress? FindBlockingAddress(string[] founders, ProbedAddress[] probed, bool mayWait)
+    private ProbedAddress? FindBlockingAddress(List<MemberLink> answered, bool mayWait)
     {
-        ILookup<AddressState, ProbedAddress> byState = probed.ToLookup(address => address.State);
+        string[] founders = [views.Current.Self.Name, .. answered.Select(link => link.Member.Name)];
+        ILookup<AddressState, ProbedAddress> byState = _probed.ToLookup(address => address.State);
         if (byState[AddressState.Incompatible].FirstOrDefault() is { } incompatible) return incompatible;
 
         ProbedAddress[] nonMembers = [.. byState[AddressState.Answers].ExceptBy(founders, address => address.NodeName)];
         int accepting = founders.Length + nonMembers.Length;
         if (accepting == 1 && byState[AddressState.OtherCluster].FirstOrDefault() is { } foreign) return foreign;
 
-        bool hasMajority = accepting > probed.Count(address => address.State is not AddressState.Answers);
+        bool hasMajority = accepting > _probed.Count(address => address.State is not AddressState.Answers);
         if (!hasMajority && byState[AddressState.RefusesCredentials].FirstOrDefault() is { } refusing) return refusing;
-        return mayWait ? byState[AddressState.Silent].Concat(nonMembers).FirstOrDefault() : null;
+
+        IEnumerable<ProbedAddress> unresolved = minMembers == 1 ? byState[AddressState.Unresolved] : [];
+        return mayWait ? byState[AddressState.Silent].Concat(nonMembers).Concat(unresolved).FirstOrDefault() : null;
+    }
+
+    private static FoundingObstacle Describe(ProbedAddress awaited)
+    {
+        string cause = awaited.State switch
+        {
+            AddressState.Silent => $"{awaited.Address} is silent",
+            AddressState.Unresolved => $"the host name {awaited.Address.Host} does not resolve",
+            _ => $"the node at {awaited.Address} does not answer as a member",
+        };
+        return new(cause, "If the wait lasts, check that the peer ports are reachable.") { HasTimeout = true };
     }
 
     // Only the reply of a member that has joined opens its link.
@@ -117,13 +131,18 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
 
     private async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
+        if (Discovery.ConflictingMember is { } namesake)
+        {
+            return ReportDelay(NameConflictException.DescribeSeparation(namesake));
+        }
+
         if (OwnAddress is not null && await OwnAddress.FindObstacleAsync(cancellationToken) is { } unreached)
         {
             return ReportDelay(unreached);
         }
 
-        string? unsettled = Discovery.FoundingObstacle;
-        if (minMembers == 1 && probe is null) return unsettled;
+        FoundingObstacle? unsettled = Discovery.FoundingObstacle;
+        if (minMembers == 1 && probe is null) return Report(unsettled);
 
         // 1. Ping the members, over the connections that the join needs anyway. The list may have just settled.
         await views.RefreshAsync();
@@ -141,21 +160,29 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         }
 
         if (answered.Exists(HasJoined)) return shortage;
-        if (probe is null || unsettled is not null) return unsettled ?? shortage;
+        if (shortage is null && Report(unsettled) is { } obstacle) return obstacle;
+        if (probe is null) return shortage;
 
         // 3. Probe the other addresses at intervals, and always before founding a cluster.
-        string[] founders = [view.Self.Name, .. answered.Select(link => link.Member.Name)];
-        bool mayWait = shortage is null && (minMembers > 1 || _wasRefused);
-        bool wouldFound = shortage is null && FindBlockingAddress(founders, _probed, mayWait) is null;
+        bool mayWait = shortage is null;
+        bool wouldFound = mayWait && FindBlockingAddress(answered, mayWait) is null;
         TimeSpan interval = shortage is null ? ProbeInterval : ShortageProbeInterval;
         if (wouldFound || node.Time.Now - _probedAt >= interval.TotalMilliseconds)
         {
             IEnumerable<HostPort> skipped = answered.Select(link => link.Member.Address);
             _probed = await probe.ProbeAddressesAsync(view.Self.Address, ListAddresses(), skipped, cancellationToken);
             _probedAt = node.Time.Now;
+
+            // Of nodes that start together, one can open its port between the ping and the probe.
+            if (mayWait && FindBlockingAddress(answered, mayWait) is { State: AddressState.Answers })
+            {
+                answered = await PingMembersAsync(view).WaitAsync(cancellationToken);
+                if (answered.Count + 1 < minMembers) return DescribeShortage(answered.Count + 1);
+                if (answered.Exists(HasJoined)) return null;
+            }
         }
 
-        return FindBlockingAddress(founders, _probed, mayWait) switch
+        return FindBlockingAddress(answered, mayWait) switch
         {
             null => shortage,
             { State: AddressState.Incompatible } other =>
@@ -164,7 +191,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
                 $"Only nodes of another cluster answer this node ({foreign.Address}: {foreign.RefusalReason}), so it "
                 + $"founds no cluster. Correct {node.DescribeOption("ClusterName")}, or the addresses of the members."),
             { State: AddressState.RefusesCredentials } refusing => ReportRefusal(refusing),
-            var awaited => ReportWait(awaited),
+            var awaited => Report(Describe(awaited)),
         };
     }
 
@@ -248,7 +275,6 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         string obstacle = $"This node cannot understand the running members of its cluster. {cause} "
             + ProtocolVersions.Remedy;
         if (_incompatibility.TrySetResult(obstacle)) NodeLog.NotJoined(node.Logger, obstacle);
-        _wasRefused = true;
         _foundingDeadline = null;
         CheckOverdue();
         return obstacle;
@@ -265,21 +291,21 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         return obstacle;
     }
 
-    /// <summary>Returns the reason for waiting for an address, or null once the wait has timed out.</summary>
-    private string? ReportWait(ProbedAddress awaited)
+    /// <summary>Returns the reason for waiting, or null without an obstacle and once the wait has timed out.</summary>
+    private string? Report(FoundingObstacle? obstacle)
     {
-        string cause = awaited.State is AddressState.Silent
-            ? $"{awaited.Address} is silent"
-            : $"the node at {awaited.Address} does not answer as a member";
-        string obstacle = $"No member that answers has joined a cluster, and {cause}. A cluster may be running there, "
-            + $"so this node waits up to {FoundingTimeout.TotalSeconds:0} s before it founds a new one. If the wait "
-            + "lasts, check that the peer ports are reachable.";
-        string state = awaited.State is AddressState.Silent ? "is silent" : "is not a member";
-        if (_foundingDeadline is null) NodeLog.FoundingDelayed(node.Logger, awaited.Address, state);
-        _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
-        if (node.Time.Now < _foundingDeadline) return obstacle;
+        if (obstacle is null) return null;
+        string reason = $"No member that answers has joined a cluster, and {obstacle.Cause}. A cluster may be running";
+        if (!obstacle.HasTimeout) return ReportDelay($"{reason}, so this node founds none. {obstacle.Advice}");
 
-        if (!_hasTimedOut) NodeLog.FoundingWaitTimedOut(node.Logger, cause);
+        string wait = $"{reason} there, so this node waits up to {FoundingTimeout.TotalSeconds:0} s before it founds a "
+            + $"new one. {obstacle.Advice}";
+        if (minMembers == 1) CheckOverdue();
+        if (_foundingDeadline is null) NodeLog.JoinDelayed(node.Logger, wait);
+        _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
+        if (node.Time.Now < _foundingDeadline) return wait;
+
+        if (!_hasTimedOut) NodeLog.FoundingWaitTimedOut(node.Logger, obstacle.Cause);
         _hasTimedOut = true;
         return null;
     }

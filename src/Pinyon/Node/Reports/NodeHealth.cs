@@ -58,8 +58,8 @@ internal sealed class NodeHealth(
     /// <inheritdoc cref="StartGate.IsOverdue"/>
     public bool IsJoinOverdue => views.LocalState.StartGate.IsOverdue;
 
-    /// <inheritdoc cref="IDiscovery.IsSeparated"/>
-    public bool IsSeparated => views.LocalState.Discovery.IsSeparated;
+    /// <summary>Whether another node's name keeps this node out of its cluster.</summary>
+    public bool IsSeparated => views.LocalState.Discovery.ConflictingMember is not null;
 
     /// <inheritdoc cref="IDiscovery.Problem"/>
     public string? DiscoveryProblem => views.LocalState.Discovery.Problem;

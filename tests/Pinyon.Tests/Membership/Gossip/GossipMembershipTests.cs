@@ -110,6 +110,19 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     }
 
     [Fact]
+    public async Task A_join_ends_at_once_if_the_name_of_its_seed_does_not_resolve()
+    {
+        _fault = new SocketException((int)SocketError.HostNotFound);
+        await using GossipMembership source = Start(A, B.Address);
+        Task join = source.JoinAsync(Cancellation);
+
+        Pass(Step);
+
+        await join;
+        source.Problem.ShouldNotBeNull().ShouldContain($"{B.Address}");
+    }
+
+    [Fact]
     public async Task A_name_conflict_found_after_the_join_isolates_the_node_and_is_reported()
     {
         var log = new FakeLogCollector();

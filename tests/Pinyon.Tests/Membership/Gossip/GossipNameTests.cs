@@ -107,6 +107,53 @@ public sealed class GossipNameTests(ITestOutputHelper output)
         older.Node.Leave(older.Clock(world.Now)).ShouldBeEmpty();
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_node_that_has_yielded_its_name_rejoins_when_the_other_node_is_gone(bool leaves)
+    {
+        var world = new GossipWorld(3);
+        world.StartMany(3);
+        SimulatedMember older = world.Running[1];
+        world.Freeze(older, 30_000);
+        SimulatedMember younger = world.Start(older.Self.Name, world.Running[0].Address);
+        world.Run(60_000);
+        world.Freeze(younger, 3_000);
+        world.Run(60_000);
+        older.Node.ConflictingMember.ShouldBe(younger.Self);
+        younger.Node.ConflictingMember.ShouldBeNull();
+
+        if (leaves) world.Leave(younger);
+        else world.Kill(younger);
+        world.Run(20_000);
+
+        older.Node.ConflictingMember.ShouldBeNull();
+        world.Agree().ShouldBeTrue();
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_node_that_started_before_its_seed_is_refused_until_its_name_is_free(bool isSeedRunning)
+    {
+        var world = new GossipWorld(6);
+        HostPort address = world.NextAddress();
+        SimulatedMember early = world.Start("twin", address);
+        world.Run(10_000);
+        world.Freeze(early, 5_000);
+        SimulatedMember seed = world.Start("seed", address, []);
+        SimulatedMember namesake = world.Start("twin", address);
+        world.Run(20_000);
+        world.RunUntil(() => early.Node.RefusedMember is null, 120_000).ShouldBe(120_000);
+        early.Node.RefusedMember.ShouldBe(namesake.Self);
+
+        world.Kill(namesake);
+        if (!isSeedRunning) world.Kill(seed);
+
+        world.RunUntil(() => early.Node.RefusedMember is null, 60_000).ShouldBeLessThan(31_000);
+        world.RunUntil(() => world.Agree(), 5_000).ShouldBeLessThan(5_000);
+    }
+
     [Fact]
     public void All_members_learn_of_a_leave_immediately_and_permanently()
     {

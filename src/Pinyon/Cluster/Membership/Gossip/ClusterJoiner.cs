@@ -22,7 +22,7 @@ internal sealed class ClusterJoiner(
     //    address may have passed to another cluster, so the node prefers a cluster that has the same seeds or
     //    remembers it, and otherwise gives its other seeds a moment to answer. Once it may be serving clients,
     //    because it has met another node or has stopped waiting, it does not join any other cluster that has one of
-    //    its members' names.
+    //    its members' names, and it serves nothing while that keeps it from joining.
     // 3. This node is a seed that has restarted. The other node has it as a seed, remembers its name, and knows all of
     //    its seeds. A founder (a node without seeds) that is still alone also qualifies if it has merely started late.
     // 4. This node has restarted while its seeds are down. The other node remembers it, and knows all of its seeds.
@@ -43,11 +43,18 @@ internal sealed class ClusterJoiner(
     private long _candidateDeadline;
     private long? _reachedSeedAt;
     private long _joinTimeout = GossipParameters.JoinTimeout;
+    private long _refusedUntil;
     private bool _hasMetEstablishedMember;
     private GossipPeer? _foreignNode;
 
     /// <summary>Whether this node has never been in a cluster with another node.</summary>
     public bool IsAlone { get; private set; } = true;
+
+    /// <summary>
+    /// The member of a seed's cluster whose name keeps this node from joining that cluster, or null. It is reset a
+    /// moment after this node has joined, when the member table has arrived, or when the seeds have stopped listing it.
+    /// </summary>
+    public Member? RefusedMember { get; private set; }
 
     /// <summary>
     /// The members that were listed in the introduction of the cluster that this node merged with last. The node can
@@ -100,6 +107,8 @@ internal sealed class ClusterJoiner(
     /// <summary>Ends the wait for a better cluster, and the join of a cluster in which all nodes are new.</summary>
     public void Tick(long now)
     {
+        if (identity.HasJoined) _refusedUntil = Math.Min(_refusedUntil, now + GossipParameters.ProbeInterval);
+        if (now >= _refusedUntil) RefusedMember = null;
         if (_candidate is not { } candidate)
         {
             if (now >= _reachedSeedAt + _joinTimeout) identity.HasJoined = true;
@@ -148,6 +157,8 @@ internal sealed class ClusterJoiner(
         if (decision is MergeDecision.Refuse)
         {
             _joinTimeout = GossipParameters.TakenNameTimeout;
+            _refusedUntil = now + GossipParameters.TakenNameTimeout;
+            RefusedMember = FindNamesake(other);
             Refuse(other.From);
             return;
         }
@@ -198,7 +209,7 @@ internal sealed class ClusterJoiner(
         {
             if (isRemembered || other.SeedHashes.SequenceEqual(seeds.Hashes)) return MergeDecision.Merge;
             bool mayBeServing = !IsAlone || now >= GossipParameters.JoinTimeout;
-            if (mayBeServing && SharesNameWith(other)) return MergeDecision.Refuse;
+            if (mayBeServing && FindNamesake(other) is not null) return MergeDecision.Refuse;
             return seeds.AllBelongTo(other.ClusterId) ? MergeDecision.Merge : MergeDecision.Wait;
         }
 
@@ -230,13 +241,15 @@ internal sealed class ClusterJoiner(
         return known.IsSupersetOf(other.SeedHashes);
     }
 
-    /// <summary>Returns whether a running node of the other cluster has the name of a member of this one.</summary>
-    private bool SharesNameWith(GossipMessage other)
+    /// <summary>Returns a running node of the other cluster that has the name of a member of this one.</summary>
+    private Member? FindNamesake(GossipMessage other)
     {
         // A starting sender is not in its own member table yet. A suspect member may be the killed process that a
         // member of this cluster replaces.
-        return IsNameOfAnotherMember(other.From.Name, other.From.Address)
-            || other.Rumors.Any(rumor => rumor.State is MemberState.Alive && HasNameOfAnotherMember(rumor));
+        GossipPeer sender = other.From;
+        if (IsNameOfAnotherMember(sender.Name, sender.Address)) return new Member(sender.Name, $"{sender.Address}");
+        return other.Rumors.Where(rumor => rumor.State is MemberState.Alive).FirstOrDefault(HasNameOfAnotherMember)
+            ?.Member;
     }
 
     private bool HasNameOfAnotherMember(Rumor rumor) => IsNameOfAnotherMember(rumor.Name, rumor.Member.Address);

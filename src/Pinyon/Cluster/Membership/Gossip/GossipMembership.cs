@@ -46,13 +46,15 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private readonly BackgroundTasks _tasks;
     private readonly ITimer _timer;
 
+    /// <summary>Completes when a seed's host name does not resolve, and no other seed can be reached.</summary>
+    private readonly TaskCompletionSource _unresolved = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     /// <summary>The seeds to which the latest message could not be delivered.</summary>
     private readonly HashSet<HostPort> _unreachableSeeds = [];
 
     /// <summary>Whether this node has received its own message, because a seed's host name leads to it.</summary>
     private volatile bool _hasReachedItself;
 
-    /// <summary>The node to which this node has yielded its name, or null.</summary>
     private volatile Member? _conflictingMember;
 
     private long _droppedCount;
@@ -107,7 +109,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public bool IsSeparated => _conflictingMember is not null;
+    public Member? ConflictingMember => _conflictingMember;
 
     /// <inheritdoc/>
     public IEnumerable<HostPort> ContactAddresses => _options.HasTemporarySeeds ? [] : _options.Seeds;
@@ -148,8 +150,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         _members.WatchAsync(cancellationToken);
 
     /// <summary>
-    /// Waits up to 5 seconds for another member to reply. After that, this node continues alone and keeps trying to
-    /// join.
+    /// Waits up to 5 seconds for another member to reply, or until the seeds' names have failed to resolve. After that,
+    /// this node keeps trying to join.
     /// </summary>
     /// <remarks>Call this after the peer port is open and before serving clients.</remarks>
     /// <exception cref="NameConflictException">Another running node has this node's name.</exception>
@@ -157,19 +159,16 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     {
         CallerContext.LeaveInAsyncMethod();
         if (!_hasStarted) Start();
-        try
+        await Task.WhenAny(_joined.Task, _unresolved.Task).CompletesWithinAsync(JoinTimeout, _time, cancellationToken);
+
+        // Mark the join as finished, so that a later name conflict is logged rather than thrown from this method.
+        if (_joined.TrySetResult())
         {
-            await _joined.Task.WaitAsync(JoinTimeout, _time, cancellationToken);
-        }
-        catch (TimeoutException)
-        {
-            // Mark the join as finished, so that a later name conflict is logged rather than thrown from this method.
-            // If marking fails, the join has just finished by itself; await it to throw any name conflict that it
-            // found.
-            if (!_joined.TrySetResult()) await _joined.Task;
             GossipLog.NoSeedReplied(
                 _logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
         }
+
+        await _joined.Task;
     }
 
     /// <summary>
@@ -255,13 +254,15 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         if (!_options.HasTemporarySeeds) Step((node, now) => node.OnConnectionLost(peer, now));
     }
 
-    private void RecordDelivery(GossipPeer receiver, bool isDelivered)
+    // Returns whether the receiver is a seed, and all seeds are now unreachable.
+    private bool RecordDelivery(GossipPeer receiver, bool isDelivered)
     {
-        if (!_options.Seeds.Contains(receiver.Address)) return;
+        if (!_options.Seeds.Contains(receiver.Address)) return false;
         using (_lock.Enter())
         {
             if (isDelivered) _unreachableSeeds.Remove(receiver.Address);
             else _unreachableSeeds.Add(receiver.Address);
+            return _unreachableSeeds.IsSupersetOf(_options.Seeds.Where(IsOtherAddress));
         }
     }
 
@@ -308,29 +309,36 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// </summary>
     private void Step(Func<GossipNode, long, IReadOnlyList<OutgoingGossip>> step)
     {
-        if (_tasks.Stopping.IsCancellationRequested) return;
+        if (_tasks.Stopping.IsCancellationRequested || _joined.Task.IsFaulted) return;
         IReadOnlyList<OutgoingGossip> messages;
+        Member? newConflict;
         using (_lock.Enter())
         {
             messages = step(_node, Now);
             RecordForeignNode();
-            if (_node.ChangeCount != _publishedChangeCount) Publish();
+            Member? before = _conflictingMember, conflict = _node.ConflictingMember ?? _node.RefusedMember;
+            newConflict = before is null ? conflict : null;
+            if (conflict is not null) _conflictingMember = conflict;
+            if (_node.ChangeCount != _publishedChangeCount || conflict != before) Publish();
+            _conflictingMember = conflict;
             Schedule(isTick: false);
         }
 
         foreach (OutgoingGossip outgoing in messages) _tasks.Observe(SendAsync(outgoing));
-        if (_node.ConflictingMember is { } conflictingMember) YieldName(conflictingMember);
+        if (newConflict is not null) ReportConflict(newConflict);
         else if (_node.HasJoined && (_options.HasTemporarySeeds || !_node.AwaitsJoins)) _joined.TrySetResult();
     }
 
     /// <summary>
     /// Publishes a snapshot of the alive and suspect members, if they have changed. After this node has left, the
-    /// snapshot excludes it.
+    /// snapshot excludes it. While this node has yielded its name, the snapshot has no other member.
     /// </summary>
     private void Publish()
     {
         _publishedChangeCount = _node.ChangeCount;
-        Member[] live = [.. _node.Members.Select(rumor => rumor.Member).Where(member => member.IsLive)];
+        Member[] live = _node.ConflictingMember is null
+            ? [.. _node.Members.Select(rumor => rumor.Member).Where(member => member.IsLive)]
+            : [_options.Self];
         if (live.Length == 0) return;
         var snapshot = new MembershipSnapshot(live);
         if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
@@ -353,7 +361,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         }
         catch (Exception error)
         {
-            RecordDelivery(outgoing.To, isDelivered: false);
+            bool reachesNoSeed = RecordDelivery(outgoing.To, isDelivered: false);
 
             // Save the error for the warning that is logged if joining fails, and tell the state machine that the
             // receiver is unreachable. Overwrite a saved error only if it is a socket error or a timeout, because other
@@ -362,23 +370,17 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
             Step((node, now) => node.OnSendFailed(outgoing.To, now));
             SocketError? code = (error.GetBaseException() as SocketException)?.SocketErrorCode;
             if (code is SocketError.ConnectionRefused or SocketError.ConnectionReset) ReportLost(outgoing.To);
+            bool isUnresolved = code is SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain;
+            if (isUnresolved && reachesNoSeed) _unresolved.TrySetResult();
         }
     }
 
-    /// <summary>
-    /// Fails the join after a name conflict. If this node has already joined and may be serving clients, it continues
-    /// as a cluster of its own instead.
-    /// </summary>
-    private void YieldName(Member conflictingMember)
+    // Fails the join if the other node has answered under this node's name. A name that is only listed may belong to a
+    // killed process.
+    private void ReportConflict(Member conflictingMember)
     {
-        using (_lock.Enter())
-        {
-            if (_conflictingMember is not null) return;
-            _conflictingMember = conflictingMember;
-            if (_joined.TrySetException(new NameConflictException(conflictingMember))) return;
-            _members.Set(new MembershipSnapshot([_options.Self]));
-        }
-
+        bool hasYielded = _node.ConflictingMember is not null;
+        if (hasYielded && _joined.TrySetException(new NameConflictException(conflictingMember))) return;
         GossipLog.NameConflict(_logger, NameConflictException.DescribeSeparation(conflictingMember));
     }
 }

@@ -114,6 +114,9 @@ internal sealed class GossipNode
     /// <inheritdoc cref="LocalMemberRecord.ConflictingMember"/>
     public Member? ConflictingMember => _local.ConflictingMember;
 
+    /// <inheritdoc cref="ClusterJoiner.RefusedMember"/>
+    public Member? RefusedMember => _joiner.RefusedMember;
+
     /// <summary>Whether there are rumors to spread and at least one other live member to send them to.</summary>
     public bool HasRumors => _rumors.Count > 0 && _table.LiveCount > 1;
 
@@ -151,7 +154,12 @@ internal sealed class GossipNode
     public IReadOnlyList<OutgoingGossip> Tick(long now)
     {
         AdvanceClock(now);
-        if (ConflictingMember is not null) return [];
+        if (ConflictingMember is not null)
+        {
+            _local.Tick(_time);
+            return _outbox.Drain();
+        }
+
         if (_time >= _aloneAt) StartAlone();
         _joiner.Tick(_time);
         _local.Tick(_time);
@@ -173,7 +181,12 @@ internal sealed class GossipNode
     public IReadOnlyList<OutgoingGossip> Receive(GossipMessage message, long now)
     {
         AdvanceClock(now);
-        if (ConflictingMember is not null) return [];
+        if (ConflictingMember is not null)
+        {
+            if (message.Kind is GossipMessageType.Ack) _local.OnAck(message.From);
+            return [];
+        }
+
         if (message.From.RunId == _local.Rumor.Member.RunId)
         {
             if (_seeds.Addresses.Count == 1) _aloneAt ??= _time + GossipParameters.SelfSeedTimeout;

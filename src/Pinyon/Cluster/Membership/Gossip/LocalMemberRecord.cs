@@ -19,9 +19,13 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
     //    the rumor with a higher incarnation.
     // 3. Another node with the same name. This node pings it. If there is no reply, it is treated as an earlier
     //    process. If it replies, one of the two nodes yields the name and stops gossiping: the node that has not
-    //    announced itself yet or, if both have, the node whose entry is superseded by the other's.
+    //    announced itself yet or, if both have, the node whose entry is superseded by the other's. It keeps pinging
+    //    the other node, and takes the name again when the replies have ended.
 
     private const int MaxConflictPings = 3;
+
+    /// <summary>The unanswered pings after which a yielded name is free, which outlasts a brief freeze.</summary>
+    private const int MaxYieldedPings = 20;
 
     private Rumor? _possibleConflict;
     private long _nextPingAt;
@@ -35,7 +39,7 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
     public bool IsAnnounced { get; private set; }
 
     /// <summary>
-    /// The running node to which this node has yielded its name, or null. If set, this node no longer gossips.
+    /// The running node to which this node has yielded its name, or null. While set, this node does not gossip.
     /// </summary>
     public Member? ConflictingMember { get; private set; }
 
@@ -83,21 +87,22 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
     }
 
     /// <summary>
-    /// Pings the other node that appears to have this node's name, if there is one. After three unanswered pings, this
+    /// Pings the other node that appears to have this node's name, if there is one. After a few unanswered pings, this
     /// node assumes that the other node is gone, and announces itself under the name.
     /// </summary>
     public void Tick(long now)
     {
         if (_possibleConflict is not { } other || now < _nextPingAt) return;
-        if (_pingCount < MaxConflictPings)
+        if (_pingCount < (ConflictingMember is null ? MaxConflictPings : MaxYieldedPings))
         {
             _pingCount++;
             _nextPingAt = now + GossipParameters.ProbeTimeout;
-            outbox.Send(GossipPeer.FromMember(other.Member), GossipMessageType.Ping);
+            outbox.SendWithoutGossip(GossipPeer.FromMember(other.Member), new GossipMessage(GossipMessageType.Ping));
             return;
         }
 
         _possibleConflict = null;
+        ConflictingMember = null;
         _pingCount = 0;
         Supersede(other, now);
         Announce(now);
@@ -112,6 +117,7 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
         if (_possibleConflict is { } other && from.Name == Rumor.Name && from.RunId == other.Member.RunId)
         {
             ConflictingMember = other.Member;
+            _pingCount = 0;
         }
     }
 

@@ -31,6 +31,17 @@ internal sealed partial class DnsMembership(
     /// <summary>The reason why the latest DNS lookup failed, or null if it succeeded.</summary>
     private volatile string? _lookupFailure;
 
+    /// <inheritdoc/>
+    /// <remarks>The wait has a timeout, because a Kubernetes service can lack a name until a pod is ready.</remarks>
+    public override FoundingObstacle? FoundingObstacle => HasList
+        ? null
+        : new($"the DNS name {name.Host} cannot be resolved", "Check the name and the DNS server.")
+        {
+            HasTimeout = true,
+        };
+
+    protected override bool IsJoinOver => base.IsJoinOver || _lookupFailure is not null;
+
     protected override async Task<IEnumerable<HostPort>?> ListAsync(CancellationToken cancellationToken)
     {
         try
@@ -70,11 +81,11 @@ internal sealed partial class DnsMembership(
     [LoggerMessage(60, LogLevel.Warning,
         "The DNS name {Name} cannot be resolved: {Reason}. The member list is unchanged, and the lookup will be "
         + "retried. If this persists, check the name and the DNS server. A Kubernetes service needs "
-        + "publishNotReadyAddresses, or it has no addresses until its first pod is ready.")]
+        + "publishNotReadyAddresses, or it lists only ready pods.")]
     private static partial void LogResolutionFailed(ILogger logger, string name, string reason);
 
     [LoggerMessage(61, LogLevel.Warning,
-        "Some addresses of the DNS name {Name} have not replied yet. This node starts without the members at those "
-        + "addresses and keeps trying. If this persists, check that their peer ports are reachable.")]
+        "Some addresses of the DNS name {Name} have not replied yet. This node keeps trying to reach the members at "
+        + "those addresses. If this persists, check that their peer ports are reachable.")]
     private static partial void LogJoinIncomplete(ILogger logger, string name);
 }

@@ -38,8 +38,8 @@ internal abstract partial class PollingMembership
     private static readonly TimeSpan MinPollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// The time between polls while this node is alone. Nodes that start while DNS lists none of them cache separately
-    /// until the first lookup that lists one.
+    /// The time between polls while this node is alone. Nodes that start while DNS lists none of them find each other
+    /// only with the first lookup that lists one.
     /// </summary>
     private static readonly TimeSpan PollIntervalWhileAlone = TimeSpan.FromSeconds(1);
 
@@ -64,6 +64,7 @@ internal abstract partial class PollingMembership
     private long _unlistedProbedAt;
     private long _allProbedAt;
     private bool _hasLeft;
+    private volatile bool _hasList;
 
     /// <summary>Creates the provider. It starts to discover members when <see cref="JoinAsync"/> is called.</summary>
     /// <param name="self">This node, with the address at which other members reach it.</param>
@@ -97,7 +98,7 @@ internal abstract partial class PollingMembership
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public bool IsSeparated => _conflictingMember is not null;
+    public Member? ConflictingMember => _conflictingMember;
 
     /// <inheritdoc/>
     /// <remarks>Includes the members that have replied, because the cluster view may not have them yet.</remarks>
@@ -107,6 +108,12 @@ internal abstract partial class PollingMembership
     /// <inheritdoc/>
     public string? Problem =>
         _conflictingMember is { } other ? NameConflictException.DescribeSeparation(other) : FindProblem();
+
+    /// <inheritdoc/>
+    public virtual FoundingObstacle? FoundingObstacle => null;
+
+    /// <summary>Whether <see cref="Addresses"/> has received a list.</summary>
+    protected bool HasList => _hasList;
 
     /// <summary>This node, with its run ID.</summary>
     protected Member Self { get; }
@@ -190,7 +197,12 @@ internal abstract partial class PollingMembership
             _pollRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             try
             {
-                if (await ListAsync(_disposed.Token) is { } listed) Addresses.SetListed(listed);
+                if (await ListAsync(_disposed.Token) is { } listed)
+                {
+                    Addresses.SetListed(listed);
+                    _hasList = true;
+                }
+
                 Publish();
                 await ProbeAsync(ChooseScope());
                 if (IsJoinOver) _joined.TrySetResult();
@@ -280,12 +292,13 @@ internal abstract partial class PollingMembership
         {
             Member? namesake = Addresses.FindOlderNamesake();
             newConflict = _conflictingMember is null ? namesake : null;
-            _conflictingMember = namesake;
+            if (namesake is not null) _conflictingMember = namesake;
 
             // Keep this node after it has left if no other member remains, because a snapshot cannot be empty.
             Member[] others = namesake is null ? Addresses.OtherMembers : [];
             var snapshot = new MembershipSnapshot(_hasLeft && others.Length > 0 ? others : others.Append(Self));
             if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
+            _conflictingMember = namesake;
         }
 
         if (newConflict is not null) LogNameConflict(Logger, NameConflictException.DescribeSeparation(newConflict));
