@@ -342,8 +342,14 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         if (_joinCondition.OwnAddress is { } ownAddress) await ownAddress.ThrowIfNameIsTakenAsync(cancellationToken);
         await Views.RefreshAsync();
         bool mayJoin = _slots.HasStarted || await _joinCondition.CheckAsync(cancellationToken);
-        if (mayJoin) await JoinNowAsync(cancellationToken);
-        else Context.Tasks.Run(() => JoinLaterAsync(Context.Tasks.Stopping));
+        if (mayJoin)
+        {
+            await JoinNowAsync(cancellationToken);
+            return;
+        }
+
+        Context.Tasks.Run(() => JoinLaterAsync(Context.Tasks.Stopping));
+        if (Api.Health.IsServer) await _joinCondition.WaitBrieflyAsync(cancellationToken);
     }
 
     private async Task JoinLaterAsync(CancellationToken cancellationToken)

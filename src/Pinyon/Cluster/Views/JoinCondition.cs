@@ -42,6 +42,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     /// <summary>How long founding waits for addresses at which a cluster may be running.</summary>
     private static readonly TimeSpan FoundingTimeout = TimeSpan.FromSeconds(60);
 
+    private static readonly TimeSpan BriefTimeout = TimeSpan.FromSeconds(5);
+
     private readonly TaskCompletionSource<string> _incompatibility =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -82,6 +84,17 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
             await Task.Delay(LinkProber.PingTimeout, node.TimeProvider, cancellationToken);
             if (await CheckAsync(cancellationToken)) return;
         }
+    }
+
+    /// <summary>
+    /// Waits a few seconds for a delayed join, unless a minimum of members is set. Scripts use a server as soon as its
+    /// client ports are open, and a member that is still starting can look silent for a moment.
+    /// </summary>
+    public async Task WaitBrieflyAsync(CancellationToken cancellationToken)
+    {
+        if (minMembers > 1) return;
+        await Task.WhenAny(views.LocalState.StartGate.Opened, Incompatibility)
+            .CompletesWithinAsync(BriefTimeout, node.TimeProvider, cancellationToken);
     }
 
     /// <summary>Returns an address that keeps this node from founding a cluster, or null.</summary>
