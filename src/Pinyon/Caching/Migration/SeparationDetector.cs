@@ -17,6 +17,7 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
     //             1          2              3
     //
     //   1  Silent members leave this node with fewer than half. This can also happen while it catches up.
+    //      Discovery has the same effect while another node has this node's name, without any time limit.
     //   2  It has half again, or its time is up and it has its minimum. A killed container looks silent forever.
     //   3  The members that it reaches have answered a new round, and know of no other writes to its slots. Links
     //      return one by one, so a slot's other owner may be a member that this node does not reach yet.
@@ -41,10 +42,14 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
 
     public bool IsCutOff => _stage is not Stage.Connected;
 
+    /// <inheritdoc cref="IDiscovery.ConflictingMember"/>
+    public Member? ConflictingMember { get; private set; }
+
     /// <summary>A message that says why this node is cut off and what ends that, or null if it is not.</summary>
     public string? Reason => _stage switch
     {
         Stage.Connected => null,
+        _ when ConflictingMember is { } other => NameConflictException.DescribeSeparation(other),
         Stage.CatchingUp => "This node was cut off from most of its cluster, and serves again when it has caught up.",
         _ => $"This node is cut off: it reaches {ReachedCount} of {ClusterSize} members. That ends when enough members "
             + "return, exit or join"
@@ -82,9 +87,13 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
     }
 
     /// <summary>Counts the members, and starts the round in which this node catches up.</summary>
-    public void Update(SlotStateMachine machine, long now)
+    public void Update(SlotStateMachine machine, Member? conflictingMember, long now)
     {
         CountMembers(machine, now);
+        if ((conflictingMember ?? ConflictingMember) is not null) Enter(Stage.CutOff, now, Timeout);
+        ConflictingMember = conflictingMember;
+        if (conflictingMember is not null) return;
+
         bool isMinority = 2 * ReachedCount < ClusterSize;
         if (_stage is not Stage.CutOff && isMinority)
         {

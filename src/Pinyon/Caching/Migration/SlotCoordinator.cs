@@ -217,6 +217,7 @@ internal sealed class SlotCoordinator(
         views.Pauses.GracePeriod = views.Current.Slots.IsLargeCluster ? grace : TimeSpan.Zero;
         HandlePause();
         if (_machine is not { } machine) return;
+        if (FindConflictingMember() != _separation.ConflictingMember) Apply(static _ => { });
         if (views.Current.States is var states && (states.Awaited != MemberSet.Empty || states.IsCutOff))
         {
             using (_lock.Enter())
@@ -455,6 +456,14 @@ internal sealed class SlotCoordinator(
         }
     }
 
+    // A name conflict lasts until the view has the members again, because this node must catch up with them.
+    private Member? FindConflictingMember()
+    {
+        if (views.LocalState.Discovery.ConflictingMember is { } current) return current;
+        if (_separation.ConflictingMember is not { } former) return null;
+        return views.Snapshot != views.Membership.Current || views.IsChanging ? former : null;
+    }
+
     private void SetCutOff(string? reason)
     {
         StartGate gate = views.LocalState.StartGate;
@@ -650,7 +659,7 @@ internal sealed class SlotCoordinator(
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)
     {
         machine.ApplyRecordedEvents();
-        _separation.Update(machine, node.Time.Now);
+        _separation.Update(machine, FindConflictingMember(), node.Time.Now);
         machine.IsCutOff = _separation.IsCutOff;
         Separation = _separation.Separation;
         _hasChanged = false;

@@ -27,6 +27,8 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     private SlotSet _loaded = SlotSet.Empty;
     private long _firstLoadedAt;
 
+    private bool _hasLostName;
+
     /// <summary>Sets the slots whose entries are retained. Call it before a view with new slots is published.</summary>
     public void SetStoredSlots(SlotSet stored)
     {
@@ -61,11 +63,17 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
         using (_lock.Enter()) _leftovers -= Drop(_leftovers & SlotSet.Of([slot]));
     }
 
-    /// <summary>Drops the entries whose delay has passed.</summary>
+    /// <summary>Drops the entries whose delay has passed, and all entries once this node has lost its name.</summary>
     public void Tick()
     {
+        // The members record a node's missed removals by its name, so they cannot tell this node what it misses now.
+        ClusterView view = views.Current;
+        bool hasLostName =
+            view.States.IsCutOff && views.LocalState.Discovery.ConflictingMember?.Name == view.Self.Name;
         using (_lock.Enter())
         {
+            if (hasLostName && !_hasLostName) Drop(SlotSet.All);
+            _hasLostName = hasLostName;
             long dueSince = node.Time.Now - (long)views.OldViewTimeout.TotalMilliseconds;
             if (_lastRoleEndedAt <= dueSince) _leftovers -= Drop(_leftovers);
             if (_firstLoadedAt <= dueSince) _loaded -= Drop(_loaded);

@@ -15,9 +15,9 @@ public sealed class NameConflictException(Member conflictingMember) : Exception(
     /// <summary>Returns the message without a stack trace, which would only hide the advice.</summary>
     public override string ToString() => Message;
 
-    /// <summary>Returns the health message of a serving node that has yielded its name to another node.</summary>
+    /// <summary>Returns the health message of a started node that another node's name keeps out.</summary>
     internal static string DescribeSeparation(Member other) =>
-        $"Another node named '{other.Name}' is running at {other.Address}, so this node has separated from the cluster "
-        + "and does not see writes and removals made on other nodes. Stop this node, or restart it with a unique name. "
-        + "If the two nodes belong to different clusters, give each cluster its own name.";
+        $"Another node named '{other.Name}' is running at {other.Address}, so this node has separated from the "
+        + "cluster, and serves nothing until that name is free. Stop one of the two nodes, or restart it with a unique "
+        + "name. If the two nodes belong to different clusters, give each cluster its own name.";
 }
