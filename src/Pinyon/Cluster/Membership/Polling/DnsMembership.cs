@@ -9,8 +9,8 @@ namespace Pinyon.Membership.Polling;
 /// service or a Kubernetes headless service.
 /// </summary>
 /// <remarks>
-/// The name is resolved in every poll, because .NET does not expose the TTL of a DNS record. If the lookup fails, the
-/// previous response stays in effect.
+/// The name is resolved in every poll, regardless of the TTL, which Docker sets to ten minutes. If the lookup fails,
+/// the previous response stays in effect.
 /// </remarks>
 /// <param name="self">This node, with the address at which other members reach it, and a weight of 1.</param>
 /// <param name="name">The DNS name to resolve, and the peer port on which all members listen.</param>
