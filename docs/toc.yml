@@ -100,6 +100,8 @@
       href: internals/storage.md
     - name: The peer protocol
       href: internals/peer-protocol.md
+    - name: Failure cases in detail
+      href: internals/failure-cases.md
     - name: Design decisions
       href: internals/decisions.md
     - name: Contributing to Pinyon

@@ -4,7 +4,7 @@ namespace Pinyon.Simulation.Tests;
 
 /// <summary>
 /// The faults and membership changes between two moments at which the cluster must be healthy, and the exceptions that
-/// <c>docs/concepts/failures.md</c> allows for them.
+/// <c>docs/concepts/failures.md</c> and <c>docs/internals/failure-cases.md</c> allow for them.
 /// </summary>
 /// <param name="scenario">The scenario of the world.</param>
 /// <param name="start">The start of the first fault or change, in each history.</param>

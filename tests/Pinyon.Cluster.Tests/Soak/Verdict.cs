@@ -18,6 +18,6 @@ internal enum Verdict
     /// <summary>The value was overwritten or deleted before the read began.</summary>
     Stale,
 
-    /// <summary>The value is stale, but docs/concepts/failures.md states an exception that applies.</summary>
+    /// <summary>The value is stale, but docs/internals/failure-cases.md states an exception that applies.</summary>
     ExcusedStale,
 }

@@ -71,7 +71,7 @@ public sealed class CollectionFailoverTests
         VirtualNode victim = _cluster.Virtual.GetOwner(Collections[_random.Next(Collections.Length)].Key);
 
         // An isolated node without a copy starts an empty collection, which can replace the large one, so it gets no
-        // writes. See "Lost or wrong data" in docs/concepts/failures.md.
+        // writes. See "Lost or wrong data" in docs/internals/failure-cases.md.
         bool keepsAdditions = fault is not (Fault.Freeze or Fault.Partition);
         Task injection = InjectAsync(fault, victim);
         await Task.WhenAll(nodes
