@@ -122,6 +122,57 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
         output.ShouldContain("The value is nut.");
     }
 
+    [Fact]
+    public async Task The_start_page_of_the_server_works_with_the_installed_tools()
+    {
+        string installation = NewApplication.BlocksOf("start/server.md", "sh")
+            .Single(block => block.Contains("dotnet tool install", StringComparison.Ordinal))
+            .Replace("./build.sh pack", "")
+            .Replace("--global", "--tool-path ../start-tools")
+            .Replace("artifacts/packages", application.Feed);
+        await application.RunAsync($"""
+            for tool in Pinyon.Server Pinyon.Cli; do
+                dotnet pack '{RunScript.Root}'/src/$tool -o '{application.Feed}' {NewApplication.UseExistingBuild}
+            done
+            {installation}
+            """);
+
+        await ServerStartPageTests.FollowAsync(Path.Combine(application.Folder, "../start-tools"));
+    }
+
+    [Fact]
+    public async Task A_solution_with_package_source_mapping_gets_the_packages_as_documented()
+    {
+        const string Page = "start/dotnet.md";
+        var configuration = XElement.Parse("""
+            <configuration>
+              <config><add key="globalPackagesFolder" value="cache" /></config>
+              <packageSources><clear /><add key="company" value="../company" /></packageSources>
+              <packageSourceMapping>
+                <packageSource key="company"><package pattern="*" /></packageSource>
+              </packageSourceMapping>
+            </configuration>
+            """);
+        var additions = XElement.Parse($"<additions>{NewApplication.BlocksOf(Page, "xml").Single()}</additions>");
+        string command = NewApplication.BlocksOf(Page, "sh")[^1];
+        await application.RunAsync("dotnet new web -o ../Existing/src/Shop --no-restore");
+
+        // The source alone is not enough. The package cache is empty, because NuGet maps only what it downloads.
+        await AddAsync("packageSources");
+        (await application.RunAsync($"cd ../Existing; ! {command}")).ShouldContain("NU1101");
+        await AddAsync("packageSourceMapping");
+        await application.RunAsync($"cd ../Existing; {command}; dotnet restore src/Shop");
+
+        Directory.Exists(Path.Combine(application.Folder, "../Existing/cache/pinyon.store")).ShouldBeTrue();
+
+        Task AddAsync(string section)
+        {
+            configuration.Element(section)!.Add(additions.Element(section)!.Elements());
+            string path = Path.Combine(application.Folder, "../Existing/nuget.config");
+            return File.WriteAllTextAsync(path, $"{configuration}", Token);
+        }
+    }
+
     [Theory]
     [MemberData(nameof(Libraries))]
     public void Each_package_is_complete_and_pins_only_its_Pinyon_dependencies(string library)

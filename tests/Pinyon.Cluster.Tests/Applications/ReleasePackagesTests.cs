@@ -90,6 +90,7 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
             .Replace("--global", "--tool-path ../tools")
             .Replace("artifacts/packages", application.Feed);
         await application.RunAsync(installation);
+        await ServerStartPageTests.FollowAsync(Path.Combine(application.Folder, "../tools"));
         (int http, int redis, int peer) = (Ports.Next(3), Ports.Next(3), Ports.Next(3));
 
         RunningProcess cluster = application.Start($"""
