@@ -64,8 +64,9 @@ public sealed partial class NameTests
 
     // The change log is excluded, because it uses historical names.
     private static IEnumerable<SourceFile> Pages => SourceTree.Current.Files.Where(file =>
-        file.HasExtension(".md") && (file.Folder.Length == 0 || file.IsUnder("docs") || file.IsUnder("samples/Shop"))
-        && file.Name != "CHANGELOG.md");
+        file.HasExtension(".md") && file.Name != "CHANGELOG.md"
+        && (file.Folder.Length == 0 || file.IsUnder("docs") || file.IsUnder("samples/Shop")
+            || file.Path is "tests/README.md"));
 
     [Fact]
     public void Every_name_that_the_documentation_quotes_exists() =>

@@ -106,6 +106,10 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         Pass(TimeSpan.FromSeconds(5));
         await join;
 
+        // Seeds that refuse connections may only be starting later than this node.
+        if (reason is "Connection refused") log.Texts.ShouldBeEmpty();
+        Pass(TimeSpan.FromSeconds(10));
+        await log.WaitForEventAsync("31 NoSeedReplied");
         log.Texts.ShouldHaveSingleItem().ShouldContain(reason);
     }
 

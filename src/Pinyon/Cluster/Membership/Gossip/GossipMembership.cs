@@ -162,13 +162,21 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         await Task.WhenAny(_joined.Task, _unresolved.Task).CompletesWithinAsync(JoinTimeout, _time, cancellationToken);
 
         // Mark the join as finished, so that a later name conflict is logged rather than thrown from this method.
-        if (_joined.TrySetResult())
+        if (_joined.TrySetResult()) _tasks.Observe(WarnAboutSeedsAsync());
+        await _joined.Task;
+    }
+
+    // In a cluster whose nodes start one after another, the other seeds refuse the first node's connections.
+    private async Task WarnAboutSeedsAsync()
+    {
+        if (_sendFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused })
         {
-            GossipLog.NoSeedReplied(
-                _logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
+            await Task.Delay(StartupTolerance.Duration - JoinTimeout, _time, _tasks.Stopping);
+            if (Current.Members.Length > 1) return;
         }
 
-        await _joined.Task;
+        string seeds = string.Join(", ", _options.Seeds);
+        GossipLog.NoSeedReplied(_logger, seeds, GossipLog.DescribeSeedFailure(_sendFailure));
     }
 
     /// <summary>
