@@ -507,6 +507,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             _renewals.Tick();
             _keyEvents.Tick();
             foreach (LocalGroup localGroup in LocalGroups.All) localGroup.Maintenance.Tick(MaxWorkPerTick);
+            Replication.Displacer.Tick(LocalGroups.All, Views.Current);
             _memory.Tick();
             Api.OnTick?.Invoke();
             if (tickCount % TicksPerSecond == 0) TickEverySecond();

@@ -19,7 +19,8 @@ public sealed class SlotCapacityTests
         var table = new SlotTable(new MembershipSnapshot(members));
         var machine = new SlotStateMachine("a", runId: 0, table, (1, 1), SlotSet.All);
         machine.OnFounding();
-        machine.Capacity = SlotCapacity.Estimate(replicaCount: 1, usage, machine.Complete.Count);
+        machine.EmptyMemberCapacity = SlotCapacity.Estimate(replicaCount: 1, usage, machine.Complete.Count)
+            .ForEmptyMember(machine.Stored.Any.Count);
         SlotSet owned = machine.Owned;
         int usualCount = CountReplicasOnB();
 

@@ -78,6 +78,9 @@ internal sealed class PeerState(string name)
     /// <summary>The slots whose writes this node sends to the member.</summary>
     public ReplicaSlots Replicated { get; set; } = ReplicaSlots.Empty;
 
+    /// <summary>The slots that this node would replicate to the member if the member had space for them.</summary>
+    public SlotSet Withheld { get; set; } = SlotSet.Empty;
+
     /// <summary>
     /// The slots in which the member has every entry that this node has, except for the keys that are still queued in
     /// its replication stream.

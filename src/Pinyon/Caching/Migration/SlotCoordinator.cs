@@ -268,6 +268,7 @@ internal sealed class SlotCoordinator(
         if (membersWithMoreReplicas.Length == 0 && _machine?.ReplicaCounts == GetReplicaCounts()) return;
         Apply(machine =>
         {
+            machine.EmptyMemberCapacity = EstimateEmptyMemberLocked(machine);
             machine.OnReplicaCountsChanged(GetReplicaCounts());
             Array.ForEach(membersWithMoreReplicas, machine.OnResyncNeeded);
         });
@@ -509,6 +510,7 @@ internal sealed class SlotCoordinator(
         isUrgent |= isAwaited || known is not { IsUp: true };
         if (known is { IsUp: false }) machine.RecordBacklog(name, replication.Streams[name].IsBackedUp);
         ProbeReportedMembers(message.Status, known?.Status);
+        RefuseIncompleteTransferLocked(machine, name, message.Status);
         machine.RecordStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
         foreach (Member member in introduced)
         {
@@ -522,6 +524,13 @@ internal sealed class SlotCoordinator(
         }
 
         return isUrgent;
+    }
+
+    // The sender of a transfer assumes that this node has stored every entry that it was sent, and then drops its own.
+    private void RefuseIncompleteTransferLocked(SlotStateMachine machine, string name, SlotStatus status)
+    {
+        if (status.Transfer?.Slots.Overlaps(replication.Displacer.Gaps) is not true) return;
+        if (machine.TryRefuseTransfer(name, status)) replication.Displacer.ClearGaps(status.Owned);
     }
 
     // Pings the members that another member has just lost. Otherwise an idle node could not confirm an outage, and
@@ -647,11 +656,25 @@ internal sealed class SlotCoordinator(
         SlotCapacity capacity = replicaCount == 0
             ? default
             : SlotCapacity.Estimate(replicaCount, usage, (machine.Stored[replicaCount] & machine.Complete).Count);
+        capacity = replication.Displacer.Capacity ?? capacity;
         bool isFull = CountsAsFull();
         long now = node.Time.Now;
         if (machine.Capacity.IsFull) _wasFullAt = now;
         else if (isFull && now < _wasFullAt + MinFullMilliseconds) _staysFullUntil = now + MinFullMilliseconds;
         return capacity with { IsFull = isFull };
+    }
+
+    // Assumes that an empty member is like this node, but has the highest replica count of any member. That matters in
+    // a rolling restart that raises the count.
+    private SlotCapacity EstimateEmptyMemberLocked(SlotStateMachine machine)
+    {
+        SlotScanner? fullest = scanners
+            .Where(scanner => scanner is { UnevictableUsage: > 0, Counts.Highest: > 0 })
+            .MaxBy(scanner => scanner.UnevictableUsage);
+        if (fullest is not { UnevictableUsage: > 0 and var usage }) return default;
+        SlotSet stored = machine.Stored[fullest.Counts.GetCount(views.Current.Self.Name)];
+        return SlotCapacity.Estimate(fullest.Counts.Highest, usage, (stored & machine.Complete).Count)
+            .ForEmptyMember(stored.Count);
     }
 
     private bool CountsAsFull() => IsFull() || node.Time.Now < Volatile.Read(ref _staysFullUntil);
@@ -668,6 +691,7 @@ internal sealed class SlotCoordinator(
         Pacer.RecordPublication();
         _sequence++;
         machine.Capacity = EstimateCapacityLocked(machine);
+        machine.EmptyMemberCapacity = EstimateEmptyMemberLocked(machine);
         ClusterView view = views.Current;
         foreach (PeerState peer in machine.Peers)
         {

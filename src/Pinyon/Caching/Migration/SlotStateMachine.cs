@@ -70,9 +70,6 @@ internal sealed class SlotStateMachine
     // All rules are written as operations on sets of slots, but treat each slot on its own. Only a member's capacity
     // applies to all of its slots together.
 
-    /// <summary>The factor by which the slot counts of equal members usually differ at most.</summary>
-    private const double MaxSlotImbalance = 1.125;
-
     private readonly string _name;
     private readonly ulong _runId;
     private readonly SlotSet _slots;
@@ -184,6 +181,11 @@ internal sealed class SlotStateMachine
 
     /// <summary>How many slots fit on this node. The driver sets it before it reads a status.</summary>
     public SlotCapacity Capacity { get; set; }
+
+    /// <summary>
+    /// The capacity that is assumed for a member without any complete copy, which cannot know the size of a slot.
+    /// </summary>
+    public SlotCapacity EmptyMemberCapacity { get; set; }
 
     /// <summary>
     /// The other members, and the processes that are not in the member list but may still have slots.
@@ -372,6 +374,19 @@ internal sealed class SlotStateMachine
         _hasRecordedEvents = true;
     }
 
+    /// <summary>
+    /// Makes a member send all entries again instead of transferring slots of which this node lacks some entries. Call
+    /// it before <see cref="RecordStatus"/>, which then ignores the transfer.
+    /// </summary>
+    /// <returns>False if the status has no transfer that this node would accept.</returns>
+    public bool TryRefuseTransfer(string name, SlotStatus status)
+    {
+        if (FindPeer(name) is not { } peer || status.AcknowledgedGeneration != peer.Generation) return false;
+        if (status.Transfer is not { } transfer || transfer.Id <= peer.AcceptedTransferId) return false;
+        peer.Generation = ++_lastId;
+        return true;
+    }
+
     /// <summary>Records that a scan has sent a member all entries of its slots.</summary>
     public void RecordCompletedScan(string name, SyncRequest scan)
     {
@@ -519,6 +534,7 @@ internal sealed class SlotStateMachine
             Complete = GetCurrentCopies(peer.Name),
             Covered = peer.Covered,
             Outgoing = peer.Replicated,
+            Withheld = peer.IsUp ? peer.Withheld : SlotSet.Empty,
             Incoming = peer.Status?.Replicated ?? ReplicaSlots.Empty,
         })],
     };
@@ -725,7 +741,9 @@ internal sealed class SlotStateMachine
             ReplicaSlots inSync = before & peer.Synced;
             if (peer.IsUp && IsListed(peer))
             {
-                ReplicaSlots spare = Create(count => inSync[count] & incomplete[count]);
+                ReplicaSlots spare = peer.Status!.Capacity.RefusesReplicas
+                    ? ReplicaSlots.Empty
+                    : Create(count => inSync[count] & incomplete[count]);
                 ReplicaSlots drained = ExceptRetainedGroups(Draining & peer.Owned);
                 peer.Replicated = Create(count => desired[peer][count] | spare[count] | drained[count] | peer.Sealed);
             }
@@ -736,6 +754,9 @@ internal sealed class SlotStateMachine
                 peer.Replicated = inSync & kept;
             }
 
+            peer.Withheld = GetCapacity(peer).IsLimited
+                ? GetCopies(peer.Name, claimed).GetSlotsMissingFrom(desired[peer] | peer.Replicated)
+                : SlotSet.Empty;
             ClearSynced(peer, (before.Any - peer.Replicated.Any) | peer.Replicated.GetSlotsMissingFrom(before));
         }
     }
@@ -746,7 +767,8 @@ internal sealed class SlotStateMachine
         slots.IsEmpty ? ReplicaSlots.Empty : Create(count => count == 0 ? slots - Returning : slots);
 
     // A member that cannot store all slots that it is assigned gets no further replicas, because they would take the
-    // space for clients' writes. It keeps the replicas that it has, and receives the slots that it is to own.
+    // space for clients' writes. It receives the slots that it is to own, and keeps the replicas that it has, unless
+    // it needs their memory for those slots (see ReplicaDisplacer).
     private ReplicaSlots GetAffordableCopies(PeerState peer, SlotSet claimed)
     {
         ReplicaSlots copies = GetCopies(peer.Name, claimed);
@@ -757,17 +779,14 @@ internal sealed class SlotStateMachine
         // A complete copy proves only that the member has the slot in the groups with the most replicas.
         SlotSet allowed = _ownerSelector.GetPreferred(peer.Name) | peer.Replicated[limitedCount];
         if (limitedCount == _replicaCounts.Max) allowed |= peer.Status!.Complete;
+        if (capacity.RefusesReplicas) allowed = peer.Migrating;
         return Create(count => count <= limitedCount ? copies[count] & allowed : copies[count]);
     }
 
-    // A member without any complete copy cannot know the size of a slot, so it is assumed to be like this node. It may
-    // always get about as many slots as this node has, so that a restart restores the replicas of a full cluster.
     private SlotCapacity GetCapacity(PeerState peer)
     {
         if (peer.Status is not { } status) return default;
-        if (!status.Complete.IsEmpty || !Capacity.IsLimited) return status.Capacity;
-        int comparableSlots = (int)(Stored[Capacity.ReplicaCount].Count * MaxSlotImbalance);
-        return Capacity with { MaxSlots = Math.Max(Capacity.MaxSlots, comparableSlots) };
+        return status is { Complete.IsEmpty: true, Capacity.IsLimited: false } ? EmptyMemberCapacity : status.Capacity;
     }
 
     private void RequestScanAndFlush(PeerState peer)

@@ -140,6 +140,7 @@ internal sealed class LocalGroup : IAsyncDisposable
             UnstoredCopies = UnstoredCopies,
             Patcher = patcher,
             IsDraining = slot => views.Current.States.Draining.Contains(slot),
+            TryMakeSpace = slot => replication.Displacer.TryMakeSpace(slot, views.Current.States),
         };
         Replicas = new GroupReplicator(options, replicated, views, replication, node, shared.ReplicaTimeout);
         _store.MayGrow = key => !Replicas.HasFullRecipient(key, SlotMapping);

@@ -16,6 +16,9 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     // delay, because a read that started under an earlier view may still need them. If this node gets a role in the
     // slot again, or is asked for it as a fallback node, they are dropped at once.
 
+    /// <summary>The delay, in milliseconds, if unevictable entries are waiting for the memory.</summary>
+    private const long ShortDelay = 500;
+
     private readonly OrderedLock _lock = new(LockRank.DroppedSlots);
     private SlotSet _stored = SlotSet.Empty;
 
@@ -28,6 +31,9 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     private long _firstLoadedAt;
 
     private bool _hasLostName;
+
+    /// <summary>Whether entries from a former role still use memory.</summary>
+    public bool HasLeftovers => !Volatile.Read(ref _leftovers).IsEmpty || watermarks.HasSlotWatermarks;
 
     /// <summary>Sets the slots whose entries are retained. Call it before a view with new slots is published.</summary>
     public void SetStoredSlots(SlotSet stored)
@@ -61,6 +67,15 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     {
         if (!Volatile.Read(ref _leftovers).Contains(slot)) return;
         using (_lock.Enter()) _leftovers -= Drop(_leftovers & SlotSet.Of([slot]));
+    }
+
+    /// <summary>Drops the entries that are left over from former roles, after a shorter delay.</summary>
+    public void DropLeftoversEarly()
+    {
+        using (_lock.Enter())
+        {
+            if (node.Time.Now - _lastRoleEndedAt >= ShortDelay) _leftovers -= Drop(_leftovers);
+        }
     }
 
     /// <summary>Drops the entries whose delay has passed, and all entries once this node has lost its name.</summary>

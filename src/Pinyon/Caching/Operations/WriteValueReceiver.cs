@@ -59,9 +59,9 @@ internal sealed class WriteValueReceiver(
         }
 
         if (status is BeginWriteStatus.Busy) return new ReceivedValue(request, new PeerResult(PeerStatus.Busy));
-        bool isTooLarge = status is not BeginWriteStatus.OutOfMemory;
-        if (request.Operation is PeerOperation.Replicate) replicated.DropUnstored(item, isTooLarge);
-        return new ReceivedValue(request, new PeerResult(isTooLarge ? PeerStatus.TooLarge : PeerStatus.OutOfMemory));
+        PeerStatus reason = status is BeginWriteStatus.OutOfMemory ? PeerStatus.OutOfMemory : PeerStatus.TooLarge;
+        bool isCopy = request.Operation is PeerOperation.Replicate;
+        return new ReceivedValue(request, isCopy ? replicated.Reject(item, reason) : new PeerResult(reason));
     }
 
     private byte[] CreatePrefixBytes(PeerOperation operation, in PeerItem item, ReloadTimes? reload)

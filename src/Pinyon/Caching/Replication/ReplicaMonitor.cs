@@ -1,6 +1,7 @@
 using Pinyon.Diagnostics;
 using Pinyon.Placement;
 using Pinyon.Views;
+using Pinyon.Views.Slots;
 
 namespace Pinyon.Replication;
 
@@ -30,9 +31,24 @@ internal sealed class ReplicaMonitor(ViewPublisher views, IEnumerable<ReplicaCou
     }
 
     /// <summary>A health message about the missing replicas, or null if none is missing.</summary>
-    public string? Problem => UnderReplicatedSlots is > 0 and var slots
-        ? $"{slots:N0} of this node's slots have too few replicas, so another failure can lose entries."
-        : null;
+    public string? Problem
+    {
+        get
+        {
+            PeerSlots[] full = [.. views.Current.States.Peers.Where(peer => !peer.Withheld.IsEmpty)];
+            if (full.Length > 0)
+            {
+                string members = full.Length == 1 ? full[0].Member.Name : $"{full.Length} members";
+                return $"The replicas of {SlotSet.Union(full, peer => peer.Withheld).Count:N0} of this node's slots do "
+                    + $"not fit beside the entries that may not be evicted on {members}, so a failure can lose "
+                    + "entries. Add memory or members, or delete entries.";
+            }
+
+            return UnderReplicatedSlots is > 0 and var slots
+                ? $"{slots:N0} of this node's slots have too few replicas, so another failure can lose entries."
+                : null;
+        }
+    }
 
     /// <summary>Returns those slots that fewer than <paramref name="count"/> of the copies contain.</summary>
     public static SlotSet FindLacking(SlotSet slots, IEnumerable<SlotSet> copies, int count)

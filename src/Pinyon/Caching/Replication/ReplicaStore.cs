@@ -52,6 +52,11 @@ internal sealed class ReplicaStore(
     /// </summary>
     public Func<int, bool> IsDraining { get; init; } = static _ => false;
 
+    /// <summary>
+    /// Receives the slot of an unevictable entry that does not fit, and returns whether the sender should repeat it.
+    /// </summary>
+    public Func<int, bool> TryMakeSpace { get; init; } = static _ => false;
+
     /// <summary>Replicates patches instead of values, or null if this store only handles whole values.</summary>
     public ReplicaPatcher? Patcher { get; init; }
 
@@ -193,8 +198,8 @@ internal sealed class ReplicaStore(
         if (state.IsDropped && result.Status is not WriteStatus.ConditionFailed) RecordDrop(item.Key);
         return result.Status switch
         {
-            WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
-            WriteStatus.OutOfMemory => new PeerResult(PeerStatus.OutOfMemory),
+            WriteStatus.TooLarge => Reject(item, PeerStatus.TooLarge),
+            WriteStatus.OutOfMemory => Reject(item, PeerStatus.OutOfMemory),
             WriteStatus.ConditionFailed when MayPrecedeForgottenRemoval(state) => new(PeerStatus.Refused),
             WriteStatus.ConditionFailed when IsRejectedByWatermark(item, result.CurrentVersion) =>
                 new(PeerStatus.Refused),
@@ -220,14 +225,22 @@ internal sealed class ReplicaStore(
     }
 
     /// <summary>
-    /// Handles a replicated entry that does not fit: counts it, and removes the key's older value, which is now stale.
+    /// Handles a replicated entry that does not fit. Unless this node can make space for a repetition, counts the
+    /// entry, and removes the key's older value, which is now stale.
     /// </summary>
-    public void DropUnstored(in PeerItem item, bool isTooLarge)
+    /// <param name="item">The key and its replicated state.</param>
+    /// <param name="reason"><c>TooLarge</c> or <c>OutOfMemory</c>.</param>
+    /// <returns>The reason, or <c>Refused</c> if the sender should retry.</returns>
+    public PeerResult Reject(in PeerItem item, PeerStatus reason)
     {
         ulong version = item.State!.Version;
-        if (reader.Peek(item.Key).Version >= version) return;
+        if (reader.Peek(item.Key).Version >= version) return new PeerResult(reason);
+        bool isTooLarge = reason is PeerStatus.TooLarge;
+        if (!isTooLarge && IsUnevictable(item) && TryMakeSpace(item.Key.Slot)) return new(PeerStatus.Refused);
+
         writer.Remove(item.Key, new WriteOptions(version, When: Condition.IfNewer));
         UnstoredCopies?.Count(item, isTooLarge);
+        return new PeerResult(reason);
     }
 
     /// <summary>Removes the local entry of a write, unless a later write has replaced it.</summary>
@@ -407,10 +420,6 @@ internal sealed class ReplicaStore(
         {
             // This node may already have the entry, but not know how much the entry has been used.
             writer.MergeUsage(item.Key, state.Version, new EntryUsage(state.Frequency, state.IdleRemaining));
-        }
-        else if (result.Status is WriteStatus.TooLarge or WriteStatus.OutOfMemory)
-        {
-            DropUnstored(item, isTooLarge: result.Status is WriteStatus.TooLarge);
         }
 
         return result;

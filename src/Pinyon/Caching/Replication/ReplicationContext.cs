@@ -29,6 +29,8 @@ internal sealed class ReplicationContext
 
     public PatchLog Patches { get; }
 
+    public ReplicaDisplacer Displacer { get; } = new();
+
     /// <summary>The limits of the queues and messages.</summary>
     public MemoryPlan MemoryPlan { get; }
 

@@ -101,7 +101,9 @@ internal sealed record HealthProblem(string Code, string Message)
             "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
             + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",
         PendingRemovals => "Restore its connection to the cluster. If it stops first, clear its groups.",
-        MissingReplicas => "Bring back the members that are down, and stop no other until the replicas are back.",
+        MissingReplicas =>
+            "Bring back the members that are down, and stop no other until the replicas are back. If the replicas do "
+            + "not fit, add memory or members, or delete entries.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",
         UnstoredCopies => "Raise --memory on the affected members, and write the lost entries again.",

@@ -25,6 +25,9 @@ internal sealed record PeerSlots(Member Member, bool IsUp)
     /// <summary>The slots whose writes this node replicates to the member.</summary>
     public ReplicaSlots Outgoing { get; init; } = ReplicaSlots.Empty;
 
+    /// <summary>The slots that this node would replicate to the member if the member had space for them.</summary>
+    public SlotSet Withheld { get; init; } = SlotSet.Empty;
+
     /// <summary>The slots whose writes the member replicates to this node.</summary>
     public ReplicaSlots Incoming { get; init; } = ReplicaSlots.Empty;
 }
