@@ -2,15 +2,17 @@
 
 import os
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from typing import Any
 
 from builds import CURRENT
 from processes import Processes, cpu_seconds, free_ports
 from resp import redis_benchmark
 from resp_collections import encode
 from resp_servers import PINYON, Server
-from rounds import interleave, progress
+from rounds import Plan, interleave, progress
 
 NODES = 3
 CLIENTS = 64
@@ -18,8 +20,10 @@ BURST_CLIENTS = 4000
 OWN, SHARED = "own:__rand_int__", "shared"
 TOGETHER, APART = "One DEL", "Two DELs"
 
+Measurement = Callable[[float], dict[str, float]]
 
-def measure(plan):
+
+def measure(plan: Plan) -> dict[str, Any]:
     with Processes() as processes:
         ports = free_ports(NODES)
         nodes, _ = processes.start_cluster(CURRENT, NODES, resp_ports=ports)
@@ -33,13 +37,13 @@ def measure(plan):
         return results
 
 
-def deleting(servers, *keys):
+def deleting(servers: list[Server], *keys: str) -> Measurement:
     """Returns a function that divides the clients among the servers, and sends one DEL for about some seconds."""
     core = max(os.sched_getaffinity(0))
     runs = [redis_benchmark(server, ("del", *keys), 1, core, len(range(number, CLIENTS, len(servers))))
             for number, server in enumerate(servers)]
 
-    def measure_for(seconds):
+    def measure_for(seconds: float) -> dict[str, float]:
         start, cpu_before = time.perf_counter(), cpu_seconds(servers[0].processes)
         with ThreadPoolExecutor(len(runs)) as threads:
             rate = sum(sample["rate"] for sample in threads.map(lambda run: run(seconds), runs))
@@ -49,9 +53,9 @@ def deleting(servers, *keys):
     return measure_for
 
 
-def in_turn(*runs):
+def in_turn(*runs: Measurement) -> Measurement:
     """Returns a function that measures several commands, and counts one of each as one operation."""
-    def measure_for(seconds):
+    def measure_for(seconds: float) -> dict[str, float]:
         samples = [run(seconds / len(runs)) for run in runs]
         return {"rate": 1 / sum(1 / sample["rate"] for sample in samples),
                 "cpu": sum(sample["cpu"] for sample in samples)}
@@ -59,7 +63,7 @@ def in_turn(*runs):
     return measure_for
 
 
-def send_burst(servers):
+def send_burst(servers: list[Server]) -> dict[str, float]:
     """Sends the same DEL on many connections at once. Returns the number of errors, and the time to the last reply."""
     command = encode(b"DEL", b"a", b"b", b"c", b"d")
     with ExitStack() as stack:
