@@ -59,16 +59,19 @@ internal sealed class ClusterLock
 
     private void OnRenewalTimer(TimeSpan remaining)
     {
+        if (remaining <= TimeSpan.Zero) StopRenewing();
+        var ended = new TaskCompletionSource();
         using (_lock.Enter())
         {
-            if (remaining <= TimeSpan.Zero) StopRenewing();
-            if (!_isRenewalStopped && _renewal.IsCompleted) _renewal = RenewAsync(remaining);
+            if (_isRenewalStopped || !_renewal.IsCompleted) return;
+            _renewal = ended.Task;
         }
+
+        _ = RenewAsync(remaining, ended);
     }
 
-    private async Task RenewAsync(TimeSpan remaining)
+    private async Task RenewAsync(TimeSpan remaining, TaskCompletionSource ended)
     {
-        await IoThread.LeaveAsync(); // Leave the caller's lock.
         try
         {
             SetResult result =
@@ -83,6 +86,10 @@ internal sealed class ClusterLock
         catch (ObjectDisposedException)
         {
             StopRenewing(); // The node was disposed, so the lock can no longer be renewed.
+        }
+        finally
+        {
+            ended.SetResult();
         }
     }
 
