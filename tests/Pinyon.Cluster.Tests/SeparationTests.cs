@@ -124,7 +124,7 @@ public sealed class SeparationTests(ITestOutputHelper output) : IDisposable
         File.SetLastWriteTimeUtc(file, TimeProvider.System.GetUtcNow().AddMinutes(1).UtcDateTime);
 
         Task start = node.StartAsync("--members-file", file);
-        await node.Process.LineAsync("waiting to join", Cancellation);
+        await node.Process.LineAsync("--members-file has just changed", Cancellation);
         await File.AppendAllTextAsync(file, $"{other.Entry}\n", Cancellation);
         await start;
 
