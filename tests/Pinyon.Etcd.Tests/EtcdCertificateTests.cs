@@ -71,6 +71,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
         _certificates.Write("client", TimeSpan.FromDays(1));
 
         await a.JoinAsync(TestContext.Current.CancellationToken).WaitAsync(WaitTimeout, CancellationToken.None);
+        await TestKit.Wait.UntilAsync(() => a.FoundingObstacle is null);
         (await _etcd.ControlAsync("get", KeyOf("a"))).ShouldContain("a.test:7946");
     }
 
