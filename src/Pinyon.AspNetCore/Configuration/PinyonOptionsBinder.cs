@@ -150,7 +150,8 @@ internal static class PinyonOptionsBinder
 
     private static void BindGroupSetting(SettingReader reader, GroupSetting setting, GroupOptions group)
     {
-        bool isBound = TryBind(Switch) || TryBind(Duration) || TryBind(Number)
+        bool isBound = TryBind(Switch) || TryBind(Number)
+            || TryBind<TimeSpan>(setting.Name is nameof(GroupOptions.TimeToLive) ? Lifetime : Duration)
             || TryBind<int>(setting.Name.EndsWith("Percent", StringComparison.Ordinal) ? Percent : WholeNumber)
             || TryBind(EvictionPolicy) || TryBind(EnumName<EvictionScope>) || TryBind(EnumName<GroupPlacement>);
         if (!isBound) throw new NotSupportedException($"The type of the group option {setting.Name} has no parser.");

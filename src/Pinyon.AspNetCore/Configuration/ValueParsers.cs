@@ -10,6 +10,8 @@ namespace Pinyon.AspNetCore.Configuration;
 /// <summary>Parsers for the values of settings. Each error message describes the expected format.</summary>
 internal static class ValueParsers
 {
+    public const string LifetimeForm = $"{Quantity.DurationForm}, or none for no limit";
+
     public const string EndpointForm =
         "[ADDR:]PORT with an IP address and a port from 1 to 65535, such as 8080, 0.0.0.0:8080 or [::1]:8080";
 
@@ -33,6 +35,16 @@ internal static class ValueParsers
 
     public static Parsed<TimeSpan> Duration(string text) =>
         Check(text, Quantity.TryParseDuration(text, out TimeSpan duration), duration, Quantity.DurationForm);
+
+    /// <summary>Parses a positive duration, or <c>none</c> for <see cref="Timeout.InfiniteTimeSpan"/>.</summary>
+    public static Parsed<TimeSpan> Lifetime(string text)
+    {
+        bool isUnlimited = "none".Equals(text.Trim(), StringComparison.OrdinalIgnoreCase);
+        if (isUnlimited) return Parsed<TimeSpan>.Valid(Timeout.InfiniteTimeSpan);
+
+        bool isValid = Quantity.TryParseDuration(text, out TimeSpan duration) && duration > TimeSpan.Zero;
+        return Check(text, isValid, duration, LifetimeForm);
+    }
 
     public static Parsed<bool> Switch(string text) => text.ToLowerInvariant() switch
     {

@@ -21,8 +21,6 @@ internal sealed partial class ConfiguredGroup
     public const string OriginForm =
         $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
 
-    public const string TimeToLiveForm = $"{Quantity.DurationForm}, or none for no limit";
-
     public const long DefaultMaxValueBytes = 16 << 20;
 
     /// <summary>
@@ -33,9 +31,6 @@ internal sealed partial class ConfiguredGroup
 
     /// <summary>The memory of an SQL load as a multiple of its value: the driver's row, UTF-16 and UTF-8.</summary>
     private const int SqlValueCopies = 4;
-
-    /// <summary>How long a value from an origin is cached if neither the origin nor the group gives a time.</summary>
-    public static readonly TimeSpan DefaultLifetime = TimeSpan.FromMinutes(1);
 
     private string _query = "";
     private string _connection = "";
@@ -57,14 +52,11 @@ internal sealed partial class ConfiguredGroup
         reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
         if (isOriginValid) ValidateDatabase();
-        bool isUnlimited = TakeUnlimitedTimeToLive();
         if (reader.Find("From") is null) return;
 
         // Set a placeholder loader, so that validation accepts the options that require a loader. ServerGroups later
         // replaces the placeholder with the real loader.
         options.Loader = (_, _, _) => new(LoadResult.NotFound);
-        bool isRefreshed = reader.Find(nameof(GroupOptions.RefreshAfter)) is not null;
-        if (!isUnlimited && !isRefreshed) options.DefaultLoadedTimeToLive = DefaultLifetime;
     }
 
     public GroupOptions Options { get; }
@@ -118,26 +110,6 @@ internal sealed partial class ConfiguredGroup
         SqlTokens().Matches(text).Any(token => token.Value is "@key")
             ? Parsed<string>.Valid(text.TrimEnd().TrimEnd(';'))
             : Invalid("needs @key without quotes, as in SELECT v FROM t WHERE k = @key");
-
-    /// <summary>
-    /// Returns whether the time to live is <c>none</c>. If so, unsets it in all configuration sources, so that
-    /// <see cref="PinyonOptionsBinder"/> neither parses that word nor uses a source of lower priority. An invalid
-    /// value is reported here, so that the error can name that word.
-    /// </summary>
-    private bool TakeUnlimitedTimeToLive()
-    {
-        List<SettingNode> settings = Reader.FindAll(nameof(GroupOptions.TimeToLive));
-        if (settings is not [{ IsInvalid: false, Value: { } text } first, ..]) return false;
-        if (!"none".Equals(text.Trim(), StringComparison.OrdinalIgnoreCase))
-        {
-            bool isValid = Quantity.TryParseDuration(text, out TimeSpan duration) && duration > TimeSpan.Zero;
-            if (Check(text, isValid, duration, TimeToLiveForm).Errors is [var error]) Reader.Reject(first, error);
-            return false;
-        }
-
-        foreach (SettingNode setting in settings) setting.Value = null;
-        return true;
-    }
 
     // A key without a URL is "not found" without a request, which would pass the test of an unreachable origin.
     private Parsed<string> ParseCheckKey(string text)

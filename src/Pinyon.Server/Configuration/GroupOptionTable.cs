@@ -34,7 +34,7 @@ internal static class GroupOptionTable
         if (setting.Name is nameof(GroupOptions.TimeToLive))
         {
             help += " If this and `refresh-after` are not set, a value from an origin lives for "
-                + $"{Quantity.FormatDuration(ConfiguredGroup.DefaultLifetime)}; `none` removes that limit.";
+                + $"{Quantity.FormatDuration(GroupOptions.DefaultLoadedTimeToLive)}; `none` removes that limit.";
         }
 
         string flag = $"--{GroupListParser.GetOptionName(setting.Name)}";

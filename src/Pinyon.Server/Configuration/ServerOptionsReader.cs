@@ -362,7 +362,13 @@ internal sealed class ServerOptionsReader
 
         if (!_settings.Read("--demo", Switch)) return;
         GroupOptions demo = _node.GetOrAddGroup(DemoScoresLoader.GroupName);
-        demo.Loader ??= DemoScoresLoader.LoadAsync;
+        if (demo.Loader is null)
+        {
+            // The scores never change, and the caches that they come from keep them.
+            demo.Loader = DemoScoresLoader.LoadAsync;
+            demo.TimeToLive ??= Timeout.InfiniteTimeSpan;
+        }
+
         if (IsConfigured(demo.Name)) return;
         demo.CapacityShare = DemoCapacityShare;
         ApplyGroupDefaults(demo);

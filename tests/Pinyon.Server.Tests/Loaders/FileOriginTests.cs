@@ -56,7 +56,7 @@ public sealed class FileOriginTests : IDisposable
 
         GroupOptions loaded = groups.All.Single(group => group.Name == "a");
 
-        GroupSettings.All.ShouldAllBe(setting => setting.Get(loaded) == setting.Get(plain));
+        GroupSettings.Configurable.ShouldAllBe(setting => setting.Get(loaded) == setting.Get(plain));
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class FileOriginTests : IDisposable
 
         ServerOptions options = machine.OptionsOf("--config", Path.Combine(machine.Directory, "cache.json"));
 
-        options.Groups.Single().Options.TimeToLive.ShouldBeNull();
+        options.Groups.Single().Options.TimeToLive.ShouldBe(Timeout.InfiniteTimeSpan);
     }
 
     [Fact]

@@ -53,7 +53,7 @@ internal static class ReportMapper
     {
         Name = group.Name,
         ReplicaCount = group.ReplicaCount,
-        TtlMs = (long?)group.TimeToLive?.TotalMilliseconds,
+        TtlMs = (long?)group.WrittenTimeToLive?.TotalMilliseconds,
         IdleMs = (long?)group.TimeToIdle?.TotalMilliseconds,
         HasLoader = group.HasLoader,
         Settings = GroupReport.DescribeSettings(group),

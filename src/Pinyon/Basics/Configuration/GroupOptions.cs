@@ -25,6 +25,9 @@ public sealed class GroupOptions
     internal const int MaxReplicaCount = 3;
     private const int ConcurrentLoadsLimit = 10_000;
 
+    /// <summary>How long a loaded value is cached if neither its loader nor its group gives a time.</summary>
+    internal static readonly TimeSpan DefaultLoadedTimeToLive = TimeSpan.FromMinutes(1);
+
     private int? _replicaCount;
 
     /// <summary>The name of the group, 1 to 255 characters. It identifies the group on all members.</summary>
@@ -43,8 +46,25 @@ public sealed class GroupOptions
     public BatchCacheLoader? BatchLoader { get; set; }
 
     /// <summary>
-    /// The time to live of entries that do not specify their own. The default is null: entries stay until they are
-    /// evicted. A longer time causes fewer loads, but changes at the origin take longer to appear.
+    /// Any text that identifies the loader's source and format, such as <c>v2</c>. A value that was loaded under
+    /// another text is a miss, so change it to reload all values after a deployment. The default is null: loaded values
+    /// are served whichever loader has stored them.
+    /// </summary>
+    /// <remarks>Written values, and values that were loaded without a text, are served until they expire.</remarks>
+    public string? OriginVersion
+    {
+        get;
+        set
+        {
+            field = value;
+            OriginStamp = value is null ? 0 : Math.Max(1, StableHash.OfName(value));
+        }
+    }
+
+    /// <summary>
+    /// The time to live of entries that do not specify their own. The default is null: written entries stay until they
+    /// are evicted, and loaded values live for one minute, unless <see cref="RefreshAfter"/> is set.
+    /// <see cref="Timeout.InfiniteTimeSpan"/> removes that limit, which suits data that never changes.
     /// </summary>
     public TimeSpan? TimeToLive { get; set; }
 
@@ -236,14 +256,15 @@ public sealed class GroupOptions
     /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
     internal string? OriginName { get; set; }
 
-    /// <summary>
-    /// The time to live of loaded values if <see cref="TimeToLive"/> is null. It belongs to this node's loader, so it
-    /// does not apply to written values, and members neither exchange nor compare it.
-    /// </summary>
-    internal TimeSpan? DefaultLoadedTimeToLive { get; set; }
+    /// <summary>The hash of <see cref="OriginVersion"/>, which loaded entries store, or 0 for none.</summary>
+    internal ulong OriginStamp { get; set; }
+
+    /// <summary>The time to live of a written value whose writer specifies none, or null for no limit.</summary>
+    internal TimeSpan? WrittenTimeToLive => TimeToLive == Timeout.InfiniteTimeSpan ? null : TimeToLive;
 
     /// <summary>The time to live of a loaded value whose loader specifies none, or null for no limit.</summary>
-    internal TimeSpan? LoadedTimeToLive => TimeToLive ?? DefaultLoadedTimeToLive;
+    internal TimeSpan? LoadedTimeToLive =>
+        TimeToLive is null && RefreshAfter is null ? DefaultLoadedTimeToLive : WrittenTimeToLive;
 
     /// <summary>The name that the application uses: <see cref="Name"/> without the node's group prefix.</summary>
     internal string ShortName
@@ -313,7 +334,7 @@ public sealed class GroupOptions
         }
 
         if (StrictUtf8.GetValidationError(Name) is { } encodingError) errors.Add(new(nameof(Name), encodingError));
-        Require(nameof(TimeToLive), TimeToLive, TimeToLive > zero, "greater than zero");
+        Require(nameof(TimeToLive), WrittenTimeToLive, TimeToLive > zero, "greater than zero");
         Require(nameof(JitterRatio), JitterRatio, JitterRatio is >= 0 and <= MaxJitterRatio, "from 0 to 0.1");
         Require(nameof(TimeToIdle), TimeToIdle, TimeToIdle > zero, "greater than zero");
         Require(nameof(NotFoundTimeToLive), NotFoundTimeToLive, NotFoundTimeToLive >= zero, "zero or more");
@@ -321,7 +342,7 @@ public sealed class GroupOptions
             "greater than zero and at most 24h");
         Require(nameof(MaxConcurrentLoads), MaxConcurrentLoads, MaxConcurrentLoads is >= 1 and <= ConcurrentLoadsLimit,
             $"from 1 to {ConcurrentLoadsLimit}");
-        Require(nameof(RefreshAfter), RefreshAfter, RefreshAfter > zero && !(RefreshAfter >= TimeToLive),
+        Require(nameof(RefreshAfter), RefreshAfter, RefreshAfter > zero && !(RefreshAfter >= WrittenTimeToLive),
             "greater than zero and less than the time to live");
         if (RefreshAfter is not null && !HasLoader) errors.Add(new(nameof(RefreshAfter), "needs a loader"));
         Require(nameof(StaleIfError), StaleIfError, StaleIfError >= zero, "zero or more");

@@ -30,7 +30,8 @@ public sealed record LoadResult
 
     /// <summary>
     /// The time after which the loaded entry expires, with no jitter applied. Null uses the group's default.
-    /// Zero makes every read reload the value, and requires a <see cref="Validator"/> or <see cref="StaleIfError"/>.
+    /// <see cref="Timeout.InfiniteTimeSpan"/> means never. Zero makes every read reload the value, and requires a
+    /// <see cref="Validator"/>, <see cref="StaleIfError"/> or <see cref="StaleWhileRevalidate"/>.
     /// </summary>
     public TimeSpan? TimeToLive { get; init; }
 
@@ -67,6 +68,12 @@ public sealed record LoadResult
     public TimeSpan? StaleIfError { get; init; }
 
     /// <summary>
+    /// How long after its expiration the value is still returned at once, while one load refreshes it in the
+    /// background. The default is null: callers wait for that load.
+    /// </summary>
+    public TimeSpan? StaleWhileRevalidate { get; init; }
+
+    /// <summary>
     /// Up to 512 ASCII characters that identify the origin's version of the value, such as an ETag or a row version.
     /// The next load of the key receives them in <see cref="LoadContext.Validator"/>. For that purpose, an expired
     /// entry stays in memory for ten more minutes, unless it is evicted.
@@ -91,7 +98,9 @@ public sealed record LoadResult
 
     /// <summary>Whether a value is worth storing even if it has already expired.</summary>
     internal bool IsUsefulWhenExpired => Status is LoadStatus.NotModified
-        || (Status is LoadStatus.Found && (Validator is not null || StaleIfError > TimeSpan.Zero));
+        || (Status is LoadStatus.Found && (Validator is not null || MayBeServedStale));
+
+    private bool MayBeServedStale => StaleIfError > TimeSpan.Zero || StaleWhileRevalidate > TimeSpan.Zero;
 
     internal CacheStatus CacheStatus => new(IsPrivate ? CacheStatusKind.Private : CacheStatusKind.Fresh);
 

@@ -27,8 +27,8 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
     private readonly long _refreshAfter = TimeMath.ToMilliseconds(options.RefreshAfter);
     private readonly long _notFoundTimeToLive = TimeMath.ToMilliseconds(options.NotFoundTimeToLive);
-    private readonly long _defaultLoadedTimeToLive = TimeMath.ToMilliseconds(options.DefaultLoadedTimeToLive);
-    private long _timeToLive = TimeMath.ToMilliseconds(options.TimeToLive);
+    private readonly long _loadedTimeToLive = TimeMath.ToMilliseconds(options.LoadedTimeToLive);
+    private long _timeToLive = TimeMath.ToMilliseconds(options.WrittenTimeToLive);
     private long _timeToIdle = TimeMath.ToMilliseconds(options.TimeToIdle);
 
     public long StaleIfError { get; } = TimeMath.ToMilliseconds(options.StaleIfError);
@@ -36,14 +36,13 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     /// <summary>Adopts a new default time to live and time to idle, for the entries that are written next.</summary>
     public void SetDefaults(GroupOptions changed)
     {
-        Volatile.Write(ref _timeToLive, TimeMath.ToMilliseconds(changed.TimeToLive));
+        Volatile.Write(ref _timeToLive, TimeMath.ToMilliseconds(changed.WrittenTimeToLive));
         Volatile.Write(ref _timeToIdle, TimeMath.ToMilliseconds(changed.TimeToIdle));
     }
 
     public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_timeToLive);
 
-    public long GetLoadedTimeToLive(long requested) =>
-        GetTimeToLive(requested) is not 0 and var timeToLive ? timeToLive : _jitter.Shorten(_defaultLoadedTimeToLive);
+    public long GetLoadedTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_loadedTimeToLive);
 
     public long GetTimeToIdle(long requested) => requested != 0 ? requested : _timeToIdle;
 

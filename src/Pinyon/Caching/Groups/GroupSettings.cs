@@ -38,6 +38,11 @@ internal static class GroupSettings
         number => (GroupPlacement)number,
         value => value is GroupPlacement.SingleOwner ? "single-owner" : "sharded");
 
+    private static readonly SettingType<ulong> Stamp = new(
+        value => (long)value,
+        number => (ulong)number,
+        value => value == 0 ? null : value.ToString("x16", InvariantCulture));
+
     // A valid optional value is never zero, so zero can stand for null.
     private static readonly SettingType<int?> OptionalInteger = new(
         value => value ?? 0,
@@ -68,6 +73,10 @@ internal static class GroupSettings
     public static GroupSetting Loader { get; } =
         Switch.Bind(nameof(GroupOptions.Loader), group => group.HasLoader, (_, _) => { }, help: "");
 
+    /// <summary>The hash of the origin's identity. Members never see the identity itself.</summary>
+    public static GroupSetting Origin { get; } = Stamp.Bind(nameof(GroupOptions.OriginVersion),
+        group => group.OriginStamp, (group, value) => group.OriginStamp = value, help: "");
+
     /// <summary>Is combined among the members by <see cref="TrackingGroupTable"/>, and so never compared.</summary>
     public static GroupSetting Tracking { get; } = Fixed(Integer.Bind(nameof(GroupOptions.Tracking),
         group => (int)group.Tracking, (group, value) => group.Tracking = (DependencyTracking)value, help: ""));
@@ -87,7 +96,7 @@ internal static class GroupSettings
             "Whether a write waits for all reachable replicas. If off, an acknowledged write is lost when its "
             + "owner crashes immediately afterwards."),
         OptionalDuration.Bind(nameof(GroupOptions.TimeToLive),
-            group => group.TimeToLive, (group, value) => group.TimeToLive = value,
+            group => group.WrittenTimeToLive, (group, value) => group.TimeToLive = value,
             "How long an entry lives, unless its writer or its origin specifies a time."),
         OptionalDuration.Bind(nameof(GroupOptions.TimeToIdle),
             group => group.TimeToIdle, (group, value) => group.TimeToIdle = value,
@@ -150,13 +159,15 @@ internal static class GroupSettings
         Placement,
         Tracking,
         Choice,
+        Origin,
     ];
 
     /// <summary>The settings whose differences between members are reported.</summary>
     public static IEnumerable<GroupSetting> Compared => All.Where(setting => setting != Tracking && setting != Choice);
 
     /// <summary>The settings that have a configuration key.</summary>
-    public static IEnumerable<GroupSetting> Configurable => Compared.Where(setting => setting != Loader);
+    public static IEnumerable<GroupSetting> Configurable =>
+        Compared.Where(setting => setting != Loader && setting != Origin);
 
     /// <summary>Returns the definition that announces <paramref name="options"/> to other members.</summary>
     public static GroupDefinition ToDefinition(GroupOptions options, bool isDeclared) =>
@@ -206,6 +217,10 @@ internal static class GroupSettings
         int index = All.IndexOf(setting, startIndex: 0, ReferenceEqualityComparer.Instance);
         return index < definition.Settings.Length ? definition.Settings[index] : GetDefault(setting);
     }
+
+    /// <summary>Returns whether the member that has sent a definition knows a setting.</summary>
+    public static bool Contains(this GroupDefinition definition, GroupSetting setting) =>
+        All.IndexOf(setting, startIndex: 0, ReferenceEqualityComparer.Instance) < definition.Settings.Length;
 
     /// <summary>Returns where the replica count of a definition comes from.</summary>
     public static ReplicaChoice GetReplicaChoice(this GroupDefinition definition) =>

@@ -15,12 +15,13 @@ internal sealed class LoadedEntry
     {
         _cacheStatus = result.CacheStatus;
         IsNegative = result.Status is LoadStatus.NotFound;
-        long timeToLive = TimeMath.ToMilliseconds(result.TimeToLive);
+        bool isUnlimited = result.TimeToLive == Timeout.InfiniteTimeSpan;
+        long timeToLive = isUnlimited ? 0 : TimeMath.ToMilliseconds(result.TimeToLive);
         if (IsNegative)
         {
             Value = new CacheValue { Tags = result.Tags };
-            TimeToLive = times.GetNotFoundTimeToLive(timeToLive);
-            IsStorable = result.IsStorable && TimeToLive != 0;
+            TimeToLive = isUnlimited ? 0 : times.GetNotFoundTimeToLive(timeToLive);
+            IsStorable = result.IsStorable && (isUnlimited || TimeToLive != 0);
             return;
         }
 
@@ -31,7 +32,8 @@ internal sealed class LoadedEntry
 
         // Callers are told that an expired or uncacheable value has one millisecond left, because zero would mean
         // "never expires".
-        TimeToLive = isExpired || !result.IsCacheable ? 1 : times.GetLoadedTimeToLive(timeToLive);
+        if (isExpired || !result.IsCacheable) TimeToLive = 1;
+        else if (!isUnlimited) TimeToLive = times.GetLoadedTimeToLive(timeToLive);
         TimeToIdle = times.GetTimeToIdle(TimeMath.ToMilliseconds(result.TimeToIdle));
         Reload = new ReloadPolicy(times.GetRefreshAfter(), retention, isExpired);
         IsStorable = result.IsStorable && (!isExpired || retention != 0);

@@ -9,7 +9,11 @@ public sealed class GroupConfigurationTests
     public void The_option_table_covers_every_group_option_except_the_name_and_loaders() =>
         typeof(GroupOptions).GetProperties().Select(option => option.Name)
             .Except(GroupOptionTable.All.Select(option => option.Key))
-            .ShouldBe([nameof(GroupOptions.Name), nameof(GroupOptions.Loader), nameof(GroupOptions.BatchLoader)]);
+            .ShouldBe(
+            [
+                nameof(GroupOptions.Name), nameof(GroupOptions.Loader), nameof(GroupOptions.BatchLoader),
+                nameof(GroupOptions.OriginVersion),
+            ]);
 
     [Fact]
     public void The_documented_group_defaults_equal_the_actual_defaults()

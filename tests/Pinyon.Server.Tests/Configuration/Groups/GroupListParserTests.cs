@@ -42,8 +42,8 @@ public sealed class GroupListParserTests
         "a=http://h/?key={key}&fields=x,y",
         "has a comma in a URL's query; write it as %2C, or add a space if another group follows",
         "")]
-    [InlineData("a;ttl=7", $"ttl takes {ConfiguredGroup.TimeToLiveForm}, not '7'")]
-    [InlineData("a;ttl", $"ttl takes {ConfiguredGroup.TimeToLiveForm}, but is empty")]
+    [InlineData("a;ttl=7", $"ttl takes {ValueParsers.LifetimeForm}, not '7'")]
+    [InlineData("a;ttl", $"ttl takes {ValueParsers.LifetimeForm}, but is empty")]
     [InlineData("a;evicton=lru", "evicton is not a setting; did you mean eviction?")]
     [InlineData("a;eviction=best", "eviction takes one of w-tinylfu, lru, midpoint-lru, not 'best'")]
     [InlineData("a;near-cache=maybe", "near-cache takes on, off, true or false, not 'maybe'")]
@@ -51,7 +51,7 @@ public sealed class GroupListParserTests
     [InlineData("a;replicas=4", "replicas must be from 0 to 3, not 4")]
     [InlineData("a;ttl=1s;ttl=2s", "ttl is given more than once")]
     [InlineData("a;TTL=1s;time-to-idle=3s;ttl=1s;ttl=1s", "ttl is given more than once")]
-    [InlineData("a;ttl=300000000h", $"ttl takes {ConfiguredGroup.TimeToLiveForm}, not '300000000h'")]
+    [InlineData("a;ttl=300000000h", $"ttl takes {ValueParsers.LifetimeForm}, not '300000000h'")]
     [InlineData("a;max-value-size=4GB", "max-value-size must be from 1B to 64MB, not 4GB")]
     [InlineData("a;max-value-size=0B", "max-value-size must be from 1B to 64MB, not 0B")]
     [InlineData("a;max-concurrent-loads=2000000000", "max-concurrent-loads must be from 1 to 10000, not 2000000000")]
