@@ -1,5 +1,7 @@
 using System.Buffers;
+using System.IO.Pipelines;
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -7,48 +9,53 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>A Kestrel server that sends a constant response, to measure the cost of HTTP without a cache.</summary>
-/// <remarks>
-/// It has the Kestrel settings of pinyon-server, but none of its connection middleware. The response has the headers of
-/// a REST get and is written in the same way. The driver checks that both responses have the same size.
-/// </remarks>
-internal static class BareKestrel
+/// <summary>A Kestrel server with its default settings, to measure the cost of HTTP without a cache.</summary>
+/// <remarks>A PUT's body is discarded. A GET receives a constant body of the last PUT's length.</remarks>
+internal sealed class BareKestrel
 {
-    private const int MaxRequestLine = (3 * ushort.MaxValue) + (4 << 10);
+    private byte[] _body = [];
 
-    public static Task RunAsync(int port, string entityTag)
+    public static async Task RunAsync(int port, int tlsPort, string certificateFile, string keyFile)
     {
-        var body = new byte[Keys.ValueBytes];
-        Array.Fill(body, (byte)'x');
+        using var certificate = X509Certificate2.CreateFromPemFile(certificateFile, keyFile);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore();
-        builder.WebHost.ConfigureKestrel(kestrel => Configure(kestrel, port));
-        WebApplication app = builder.Build();
-        app.Run(context => RespondAsync(context.Response, entityTag, body));
-        return app.RunAsync();
+        builder.WebHost.UseKestrel(kestrel =>
+        {
+            kestrel.AddServerHeader = false;
+            kestrel.ConfigureEndpointDefaults(listen => listen.Protocols = HttpProtocols.Http1);
+            kestrel.Listen(IPAddress.Loopback, port);
+            kestrel.Listen(IPAddress.Loopback, tlsPort, listen => listen.UseHttps(certificate));
+        });
+        await using WebApplication app = builder.Build();
+        app.Run(new BareKestrel().RespondAsync);
+        await app.RunAsync();
     }
 
-    private static void Configure(KestrelServerOptions kestrel, int port)
+    private Task RespondAsync(HttpContext context) =>
+        HttpMethods.IsPut(context.Request.Method) ? DiscardBodyAsync(context) : SendBodyAsync(context.Response);
+
+    private async Task DiscardBodyAsync(HttpContext context)
     {
-        kestrel.AddServerHeader = false;
-        kestrel.Limits.MaxRequestBodySize = null;
-        kestrel.Limits.MinRequestBodyDataRate = null;
-        kestrel.Limits.MaxRequestLineSize = MaxRequestLine;
-        kestrel.Limits.MaxRequestBufferSize = MaxRequestLine;
-        kestrel.Limits.MaxResponseBufferSize = 16 << 10;
-        kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
-        kestrel.Limits.KeepAliveTimeout = TimeSpan.FromSeconds(60);
-        kestrel.Listen(IPAddress.Loopback, port, listen => listen.Protocols = HttpProtocols.Http1);
+        PipeReader reader = context.Request.BodyReader;
+        long length = 0;
+        ReadResult result;
+        do
+        {
+            result = await reader.ReadAsync(CancellationToken.None);
+            length += result.Buffer.Length;
+            reader.AdvanceTo(result.Buffer.End);
+        }
+        while (!result.IsCompleted);
+
+        if (_body.Length != length) _body = new byte[length];
+        context.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
-    private static async Task RespondAsync(HttpResponse response, string entityTag, byte[] body)
+    private async Task SendBodyAsync(HttpResponse response)
     {
-        IHeaderDictionary headers = response.Headers;
-        headers.ETag = entityTag;
-        headers.ContentType = "application/octet-stream";
-        headers.XContentTypeOptions = "nosniff";
-        headers.AcceptRanges = "bytes";
-        headers.ContentLength = body.Length;
+        byte[] body = _body;
+        response.ContentType = "application/octet-stream";
+        response.ContentLength = body.Length;
         await response.StartAsync(CancellationToken.None);
         response.BodyWriter.Write(body);
         await response.BodyWriter.FlushAsync(CancellationToken.None);

@@ -7,11 +7,8 @@ using ZiggyCreatures.Caching.Fusion;
 var services = new ServiceCollection();
 switch (args)
 {
-    case ["kestrel", var port, var entityTag]:
-        await BareKestrel.RunAsync(int.Parse(port), entityTag);
-        return 0;
-    case ["grpc", var keyCount, var batchKeys, .. var ports]:
-        await GrpcWorkloads.ServeAsync(int.Parse(keyCount), int.Parse(batchKeys), ports);
+    case ["kestrel", var port, var tlsPort, var certificateFile, var keyFile]:
+        await BareKestrel.RunAsync(int.Parse(port), int.Parse(tlsPort), certificateFile, keyFile);
         return 0;
     case ["pinyon", var name, .. var members]:
         await PinyonWorkloads.ServeAsync(name, members);

@@ -19,10 +19,16 @@ import dump
 import environment
 import eviction
 import failover
+import hot
+import http_rows
+import http_servers
+import http_speed
+import http_tables
 import instructions
 import isolation
 import join
 import memory
+import origin
 import outages
 import page
 import paired
@@ -42,10 +48,12 @@ from rounds import Plan, progress
 
 # The function that measures each section, and the programs that it needs besides dotnet.
 SECTIONS = {
+    "http": (http_speed.measure, ["go", "nginx", "openssl"]),
+    "origin": (origin.measure, ["go", "nginx"]),
+    "hot": (hot.measure, ["go"]),
     "shop": (shop.measure, ["redis-server"]),
     "application": (application.measure, ["redis-server"]),
     "dependencies": (dependencies.measure, ["redis-server"]),
-    "http": (speed.measure_http, ["wrk"]),
     "dump": (dump.measure, ["time"]),
     "peers": (speed.measure_peers, ["go"]),
     "resp": (resp.measure, ["redis-server", "redis-benchmark", "taskset"]),
@@ -70,6 +78,26 @@ SECTIONS = {
     "scale": (scale.measure, ["etcd", "redis-server"]),
 }
 NATIVE_SECTIONS = {"clients", "instructions", "join", "memory", "proxy", "scale", "scripts", "workloads"}
+HTTP_SECTIONS = {"http", "origin", "hot"}  # These measure the native server, or the program that --server names.
+
+
+def existing_file(text):
+    if not Path(text).is_file():
+        raise argparse.ArgumentTypeError(f"{text} is not a file")
+    return Path(text).resolve()
+
+
+def positive_seconds(text):
+    if not 0 < float(text) <= 60:
+        raise argparse.ArgumentTypeError("must be above 0 and at most 60")
+    return float(text)
+
+
+def rival_names(text):
+    names = [] if text == "none" else text.lower().split(",")
+    if unknown := set(names) - set(http_servers.RIVALS):
+        raise argparse.ArgumentTypeError(f"unknown rival '{min(unknown)}'")
+    return tuple(http_servers.RIVALS[name] for name in names)
 
 
 def parse_arguments():
@@ -82,7 +110,9 @@ def parse_arguments():
     parser.add_argument("--short", action="store_true",
                         help="measure the application section within a minute, and print it instead of writing it")
     parser.add_argument("--rows", type=lambda text: tuple(text.split(",")), default=(), metavar="ROW,...",
-                        help=f"measure and print only these rows of that section: {', '.join(application.ROWS)}")
+                        help=f"measure and print only these rows of the application section ("
+                             f"{', '.join(application.ROWS)}), or of the http section ({', '.join(http_rows.NAMES)}, "
+                             "patterns such as 'put-*', and 'aims' for the rows that have an aim)")
     parser.add_argument("--no-build", action="store_true", help="use the existing builds of this checkout")
     parser.add_argument("--traces", type=Path, metavar="DIR",
                         default=os.environ.get("PINYON_TRACES") or ROOT / "artifacts" / "traces",
@@ -92,14 +122,31 @@ def parse_arguments():
                              f"PINYON_RESP_SERVERS, or {', '.join(resp_servers.DEFAULT_PROGRAMS)} if they are on PATH)")
     parser.add_argument("--baseline", type=Path, metavar="DIR",
                         help="instead of writing the page, compare this checkout with another one, built in Release")
+    group = parser.add_argument_group("the sections http, origin and hot")
+    group.add_argument("--server", type=existing_file, metavar="PROGRAM",
+                       help="measure this native pinyon-server or pinyon-server.dll instead of building one")
+    group.add_argument("--baseline-server", type=existing_file, metavar="PROGRAM",
+                       help="measure this server too, and add pipelined Redis commands to the http section")
+    group.add_argument("--rivals", type=rival_names, metavar="NAME,...",
+                       help=f"compare only with these of {', '.join(http_servers.RIVALS)}, or with 'none'")
+    group.add_argument("--seconds", type=positive_seconds, metavar="SECONDS",
+                       help=f"a server's time in each round (default: {http_speed.TURN_SECONDS} in http, and "
+                            f"{hot.TURN_SECONDS} in hot)")
     arguments = parser.parse_args()
 
     for name in set(arguments.sections) - set(SECTIONS):
         parser.error(f"unknown section '{name}'")
-    for name in set(arguments.rows) - set(application.ROWS):
-        parser.error(f"unknown row '{name}'")
-    if (arguments.short or arguments.rows) and arguments.sections != ["application"]:
-        parser.error("--short and --rows apply only to the section 'application'")
+    if arguments.short and arguments.sections != ["application"]:
+        parser.error("--short applies only to the section 'application'")
+    if arguments.rows and arguments.sections not in (["application"], ["http"]):
+        parser.error("--rows applies to one of the sections 'application' and 'http'")
+    for name in arguments.rows:
+        if not (http_rows.select([name]) if arguments.sections == ["http"] else name in application.ROWS):
+            parser.error(f"unknown row '{name}'")
+    http_options = (arguments.server, arguments.baseline_server, arguments.rivals, arguments.seconds)
+    has_http_options = any(option is not None for option in http_options)
+    if has_http_options and not set(arguments.sections or SECTIONS) <= HTTP_SECTIONS:
+        parser.error("--server, --baseline-server, --rivals and --seconds apply only to http, origin and hot")
     if arguments.baseline and arguments.sections:
         parser.error("--baseline cannot be combined with sections")
     try:
@@ -115,34 +162,52 @@ def require(programs):
         sys.exit(f"Missing programs: {', '.join(missing)}. bench/README.md lists the packages to install.")
 
 
+def build_pinyon(names, plan):
+    if set(names) - HTTP_SECTIONS:
+        builds.build_current()
+    elif "http" in names and (plan.rivals is None or http_servers.KESTREL in plan.rivals):
+        progress("Building the bare Kestrel")
+        builds.dotnet_build("bench/Pinyon.Benchmarks")
+    if {"dependencies", "outages", "quiet", "scale", "shop", "startup"} & set(names):
+        builds.build_precompiled()
+    if NATIVE_SECTIONS & set(names) or (HTTP_SECTIONS & set(names) and not plan.server):
+        builds.build_native()
+    elif "dump" in names:
+        builds.build_command()
+
+
 def measure(names, plan, results_directory, target, build):
-    """Measures the sections, writes each to the page at `target`, and returns the names of those that failed."""
+    """Measures the sections, writes each to the page at `target` if there is one, and returns those that failed."""
     programs = [program for name in names for program in SECTIONS[name][1]]
     require(["dotnet", *programs])
     if "eviction" in names and not eviction.find_traces(plan):
         print(f"Skipping eviction: {plan.traces} has no traces. Run bench/traces/convert.py.", file=sys.stderr)
         names = [name for name in names if name != "eviction"]
     if build:
-        builds.build_current()
-        if {"dependencies", "outages", "quiet", "scale", "shop", "startup"} & set(names):
-            builds.build_precompiled()
-        if NATIVE_SECTIONS & set(names):
-            builds.build_native()
-        elif "dump" in names:
-            builds.build_command()
-    if "go" in programs:
-        builds.build_groupcache()
+        build_pinyon(names, plan)
+    if {"peers", "local"} & set(names):
+        builds.build_go(builds.GROUPCACHE)
+    if HTTP_SECTIONS & set(names):
+        builds.build_go(builds.LOAD)
+        builds.build_go(builds.GO_SERVER)
 
     failed = []
     results_directory.mkdir(parents=True, exist_ok=True)
     for name in names:
         progress(f"Section {name}")
         try:
-            result = {"environment": environment.describe(plan), "data": SECTIONS[name][0](plan)}
-            result_json = json.dumps(result, indent=1)
-            (results_directory / f"{name}.json").write_text(result_json)
-            page.write_section(target, name, json.loads(result_json))  # The renderers expect JSON types.
-            progress(f"  Updated {target.relative_to(ROOT)}")
+            result = {"section": name, "environment": environment.describe(plan), "data": SECTIONS[name][0](plan)}
+            file = results_directory / f"{name}.json"
+            file.write_text(json.dumps(result, indent=1))
+            progress(f"  Saved {file.relative_to(ROOT)}")
+            result = json.loads(file.read_text())  # The renderers expect JSON types.
+            if name in HTTP_SECTIONS:
+                print(http_tables.report(name, result["data"]), flush=True)
+                if result["data"].get("failed"):
+                    raise RuntimeError(f"These rows failed: {','.join(result['data']['failed'])}")
+            elif target:
+                page.write_section(target, name, result)
+                progress(f"  Updated {target.relative_to(ROOT)}")
         except Exception:
             traceback.print_exc()
             failed.append(name)
@@ -154,17 +219,19 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # Unwinds the stack, which stops the child processes.
     _, max_open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_open_files, max_open_files))
-    plan = Plan(arguments.quick, arguments.traces.resolve(), arguments.resp_servers, arguments.short, arguments.rows)
+    plan = Plan(arguments.quick, arguments.traces.resolve(), arguments.resp_servers, arguments.short, arguments.rows,
+                arguments.server, arguments.baseline_server, arguments.rivals, arguments.seconds)
     output = ARTIFACTS / "quick" if arguments.quick else ARTIFACTS
 
     if arguments.baseline:
-        require(["dotnet", "wrk"])
+        require(["dotnet", "go"])
+        builds.build_go(builds.LOAD)
         if not arguments.no_build:
             builds.build_current()
         paired.compare(plan, builds.build_baseline(arguments.baseline.resolve()), output)
         return
 
-    if plan.short or plan.rows:
+    if arguments.sections == ["application"] and (plan.short or plan.rows):
         require(["dotnet", *SECTIONS["application"][1]])
         if not arguments.no_build:
             builds.dotnet_build("bench/Pinyon.Benchmarks")
@@ -172,7 +239,9 @@ def main():
         return
 
     target = (output if arguments.quick else ROOT / "docs" / "reference") / "benchmarks.md"
-    failed = measure(arguments.sections or list(SECTIONS), plan, output / "results", target, not arguments.no_build)
+    is_partial = plan.rows or plan.rivals is not None  # Such a run must not replace the result of a whole one.
+    failed = measure(arguments.sections or list(SECTIONS), plan, output / ("partial" if is_partial else "results"),
+                     None if is_partial else target, not arguments.no_build)
     if failed:
         sys.exit(f"Some sections failed. Repeat them with: bench/run.sh {' '.join(failed)}")
 

@@ -15,6 +15,7 @@ ARTIFACTS = ROOT / "artifacts" / "bench"
 RELEASE = "bin/Release/net11.0"
 COMMAND = ROOT / "artifacts" / "native" / "pinyon"
 GROUPCACHE = ARTIFACTS / "groupcache"
+GO_SERVER, LOAD = ARTIFACTS / "goserver", ARTIFACTS / "load"
 HIT_RATES = ROOT / "bench/Pinyon.HitRates" / RELEASE / "Pinyon.HitRates.dll"
 MINIMAL_APP = ROOT / "bench/Pinyon.MinimalApp" / RELEASE / "Pinyon.MinimalApp.dll"
 PRECOMPILED_LIBRARIES = ("Pinyon.dll", "Pinyon.AspNetCore.dll", "Pinyon.Peering.dll", "Pinyon.Store.dll",
@@ -43,6 +44,27 @@ class NativeBuild(Build):
     @property
     def launch_command(self):
         return (self.checkout / "artifacts/native/pinyon-server",)
+
+
+@dataclass(frozen=True)
+class Program:
+    """A server that is already built: a native executable, or pinyon-server.dll or its launcher."""
+
+    path: Path
+
+    @property
+    def is_native(self) -> bool:
+        return not self.path.with_suffix(".dll").exists()
+
+    @property
+    def launch_command(self) -> tuple[str | Path, ...]:
+        return ("dotnet", self.path) if self.path.suffix == ".dll" else (self.path,)
+
+    def describe(self) -> str:
+        """Returns the version, the revision and the kind of build, such as "0.3.0+9dd910f9, native"."""
+        output = subprocess.check_output([*self.launch_command, "--version"], text=True)
+        version, _, revision = output.split()[1].rstrip(",").partition("+")
+        return f"{version}{revision and '+' + revision[:8]}, {'native' if self.is_native else 'JIT-compiled'}"
 
 
 CURRENT = Build(ROOT, ROOT / "bench/Pinyon.Benchmarks" / RELEASE / "Pinyon.Benchmarks.dll")
@@ -99,10 +121,10 @@ def build_baseline(checkout):
     return baseline
 
 
-def build_groupcache():
-    progress("Building bench/groupcache")
+def build_go(program):
+    progress(f"Building bench/{program.name}")
     gopath = os.pathsep.join(filter(None, [os.environ.get("GOPATH"), "/usr/share/gocode"]))
-    run(["go", "build", "-o", GROUPCACHE, "bench/groupcache/main.go"],
+    run(["go", "build", "-o", program, f"./bench/{program.name}"],
         GO111MODULE="off", GOPATH=gopath, GOCACHE=str(ARTIFACTS / "go-cache"), CGO_ENABLED="0")
 
 

@@ -52,7 +52,8 @@ def versions():
         "Redis": find(r" v=(\S+)", output("redis-server", "--version")),
         "groupcache": output("dpkg-query", "-W", "-f", "${Version}", "golang-github-golang-groupcache-dev"),
         "Go": find(r" go(\d\S+)", output("go", "version")),
-        "wrk": find(r"wrk \D*(\d[\d.]+)", output("wrk", "--version")),
+        "grpc-go": output("dpkg-query", "-W", "-f", "${Version}", "golang-google-grpc-dev"),
+        "nginx": output("dpkg-query", "-W", "-f", "${Version}", "nginx"),
         "twemproxy": output("dpkg-query", "-W", "-f", "${Version}", "nutcracker"),
         **{name: find(rf'"{re.escape(name)}" Version="\[(.*?)\]"', packages) for name in PACKAGES},
     }

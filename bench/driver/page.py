@@ -12,6 +12,7 @@ import contention
 import dependencies
 import dump
 import failover
+import http_tables
 import instructions
 import isolation
 import join
@@ -28,7 +29,6 @@ import scripts
 import shop
 import shop_deployment
 import shop_traffic
-import speed
 import startup
 import summary
 import workloads
@@ -301,16 +301,7 @@ def render_dependencies(page, data):
 
 
 def render_http(page, data):
-    subjects = data["GET"]
-    page.prose(f"""
-        wrk reads from the REST API over {speed.WRK_CONNECTIONS} connections. The bare Kestrel does less work: it sends
-        a constant response of the same size, which shows the cost of HTTP alone. With three nodes, about two thirds of
-        the keys are fetched from another node. For gRPC, {speed.GRPC_CALLERS} callers read batches of
-        {speed.GRPC_BATCH_KEYS} keys, and the latency is that of a whole batch.""")
-    page.chart("http", charts.bar_chart, "Server CPU time per key (lower is better)",
-               medians_by_case(data, "cpu"), duration)
-    page.table(["Server", "Keys", "p99 latency"],
-               [[name, figure(samples, "rate", rate), figure(samples, "p99")] for name, samples in subjects.items()])
+    page.blocks.append(http_tables.cpu_table(http_tables.single_rows(data)))
 
 
 def render_dump(page, data):

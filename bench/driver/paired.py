@@ -5,9 +5,11 @@ import statistics
 from contextlib import ExitStack
 
 import environment
+import http_rows
+import http_speed
 import resp_collections
-import speed
 from builds import CURRENT
+from load import Target
 from markup import duration, table
 from processes import Processes
 from resp import CONNECTIONS
@@ -51,7 +53,9 @@ def measure(plan, builds):
         return case, interleave(plan, case, subjects, warmup, seconds, turns)
 
     with Processes() as processes:
-        subjects = {name: speed.wrk(*speed.start_filled_cluster(processes, build, 1)) for name, build in builds.items()}
+        nodes = {name: Target(*processes.start_cluster(build, 1)) for name, build in builds.items()}
+        subjects = {
+            name: http_speed.prepare(processes, http_rows.ROWS["get-100b"], node) for name, node in nodes.items()}
         yield run("HTTP get", subjects, warmup=8, seconds=1)
 
     with Processes() as processes:

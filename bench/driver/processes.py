@@ -6,6 +6,7 @@ import json
 import os
 import select
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -100,10 +101,11 @@ class Processes:
                           *(() if "--memory" in flags else ("--memory", "1GB")),
                           *(() if "--replicas" in flags else ("--replicas", 0)), *flags)
 
-    def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=(), relay=None):
+    def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=(), relay=None, certificate=None):
         """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports.
 
-        With a `relay`, node i reaches node j through the link named (i, j).
+        With a `relay`, node i reaches node j through the link named (i, j). If `flags` turn TLS on, pass the
+        `certificate` to trust.
         """
         ports = [port for port in free_ports(4 * count) if port not in (*grpc_ports, *resp_ports)]
         http_ports, peer_ports = ports[:count], ports[count:2 * count]
@@ -116,7 +118,7 @@ class Processes:
             nodes.append(self.start_node(
                 build, f"node{i}", http_ports[i], peer_ports[i], "--static", members, *grpc, *resp, *flags))
         for node, port in zip(nodes, http_ports):
-            wait_until_ready(node, lambda: http_request(port, "/healthz/ready"))
+            wait_until_ready(node, lambda: http_request(port, "/healthz/ready", certificate=certificate))
         return nodes, http_ports
 
     def start_redis(self):
@@ -225,9 +227,13 @@ def wait_until_ready(process, probe):
     raise RuntimeError(f"The process did not become ready: {process.args}")
 
 
-def http_request(port, path, body=None):
-    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", body, {"Content-Type": "application/json"})
-    with HTTP.open(request, timeout=TIMEOUT_SECONDS) as response:
+def http_request(port, path, body=None, certificate=None):
+    scheme, opener = "http", HTTP
+    if certificate:
+        tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=certificate))
+        scheme, opener = "https", urllib.request.build_opener(urllib.request.ProxyHandler({}), tls)
+    request = urllib.request.Request(f"{scheme}://127.0.0.1:{port}{path}", body, {"Content-Type": "application/json"})
+    with opener.open(request, timeout=TIMEOUT_SECONDS) as response:
         return response.read()
 
 

@@ -19,6 +19,10 @@ class Plan:
     resp_servers: tuple
     short: bool = False
     rows: tuple = ()
+    server: Path | None = None
+    baseline_server: Path | None = None
+    rivals: tuple | None = None  # None means all.
+    turn_seconds: float | None = None
 
     @property
     def rounds(self):
