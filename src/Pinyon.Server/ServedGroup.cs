@@ -1,5 +1,6 @@
 using Pinyon.Scans;
 using Pinyon.Server.Api;
+using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 
 namespace Pinyon.Server;
@@ -127,14 +128,14 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
         if (keys.Count == 0) return [];
 
         // 1. Read the values that fit into the initial reservation, which is enough for most batches.
-        IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(keys, memory.ValueBytes, cancellationToken);
+        IReadOnlyList<BatchGetResult> results = await ReadAsync(keys, memory.ValueBytes, cancellationToken);
         List<int> omitted = SelectOmitted(results, memory.MaxExtraBytes, out long omittedBytes);
         if (omitted.Count == 0) return results;
 
         // 2. The lengths of the omitted values are known now. Reserve that much memory, and read them too.
         CacheKey[] omittedKeys = [.. omitted.Select(index => keys[index])];
         IReadOnlyList<BatchGetResult> remaining = memory.TryExtend(omittedBytes)
-            ? await group.GetManyAsync(omittedKeys, omittedBytes, cancellationToken)
+            ? await ReadAsync(omittedKeys, omittedBytes, cancellationToken)
             : FailAsBusy(omittedKeys);
         BatchGetResult[] merged = [.. results];
         for (int i = 0; i < omitted.Count; i++) merged[omitted[i]] = remaining[i];
@@ -213,6 +214,14 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
 
     public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken) =>
         group.ExplainAsync(key, cancellationToken);
+
+    private async ValueTask<IReadOnlyList<BatchGetResult>> ReadAsync(
+        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken)
+    {
+        // Half of the limit, so that a hundred keys stay: their values are rarely as long as their reservation.
+        if (IoThreadLimits.MustLeaveToCopy(maxBytes / 2)) await IoThread.LeaveAsync();
+        return await group.GetManyAsync(keys, maxBytes, cancellationToken);
+    }
 
     /// <summary>Reads the entry of the empty key, which the members' pages of entries cannot contain.</summary>
     private async ValueTask<ExportedEntry?> ExportEmptyKeyAsync(CancellationToken cancellationToken)

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
@@ -24,6 +25,7 @@ internal sealed class DocumentsApi(ServedGroup group, RequestBodyReader bodies, 
     private async Task PostAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
+        if (IoThreadLimits.MustLeaveToParse(body.Bytes.Length)) await IoThread.LeaveAsync();
         ReadOnlyMemory<byte> json = JsonBody.GetText(body.Bytes);
         if (JsonBodyParser.Read(json, ReadKey, out CacheKey key) is { } error)
         {
@@ -34,6 +36,7 @@ internal sealed class DocumentsApi(ServedGroup group, RequestBodyReader bodies, 
         ReadOnlyMemory<byte> document = json[Ascii.Trim(json.Span)];
         await group.SetAsync(key, new CacheValue(document, ServedGroup.JsonFlag), context.RequestAborted);
         await _document.SendAsync(context, new CacheEntry { Bytes = document });
+        body.Recycle();
     }
 
     // Reads the cache key from the document's "key" field. If the field occurs more than once, the last one is used, as

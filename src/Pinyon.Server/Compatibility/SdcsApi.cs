@@ -81,6 +81,7 @@ internal sealed class SdcsApi(
     private async Task PostAsync(HttpContext context, HttpRoute[] otherRoutes)
     {
         using RequestBody body = await bodies.ReadAsync(context);
+        if (IoThreadLimits.MustLeaveToParse(body.Bytes.Length)) await IoThread.LeaveAsync();
 
         // Each field has a colon, so counting them bounds the number of keys before any key is allocated.
         using IDisposable keys = await batches.ReserveAsync(body.Bytes.Span.Count((byte)':'), context.RequestAborted);
@@ -93,6 +94,7 @@ internal sealed class SdcsApi(
         }
 
         IReadOnlyList<BatchSetResult> results = await group.SetAllAsync(pairs, context.RequestAborted);
+        body.Recycle(results);
         if (results.All(result => result.IsStored)) return;
 
         BatchSetResult[] failed = [.. results.Where(result => !result.IsStored).DistinctBy(result => result.Key)];

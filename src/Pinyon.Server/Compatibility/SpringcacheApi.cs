@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
@@ -51,6 +52,7 @@ internal sealed class SpringcacheApi(
     private async Task StoreAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
+        if (IoThreadLimits.MustLeaveToParse(body.Bytes.Length)) await IoThread.LeaveAsync();
         if (ParseSetRequest(context.Request, body, out CacheKey key, out CacheValue value) is { } error)
         {
             await HttpResponses.WriteErrorAsync(context, error);
@@ -61,12 +63,14 @@ internal sealed class SpringcacheApi(
         // immediately, but the old value must still disappear.
         if (value.TimeToLive == TimeSpan.Zero) await group.DeleteAsync(key, context.RequestAborted);
         else await group.SetAsync(key, value, context.RequestAborted);
+        body.Recycle();
         await HttpResponses.WriteLineAsync(context, "done");
     }
 
     private async Task AddPeerAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
+        if (IoThreadLimits.MustLeaveToParse(body.Bytes.Length)) await IoThread.LeaveAsync();
         if (ParsePeerName(context.Request, body, out string name) is { } error)
         {
             await HttpResponses.WriteErrorAsync(context, error);

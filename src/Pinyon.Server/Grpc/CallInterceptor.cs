@@ -15,7 +15,7 @@ internal sealed class CallInterceptor(GrpcErrorMapper errors) : Interceptor
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
         // The parsed request has its own copy of the keys and values, and takes over the body's reservation.
-        GrpcCall.Of(context).Body?.DiscardBytes();
+        GrpcCall.Of(context).Body?.Recycle();
         return RespondAsync(context, () => continuation(request, context));
     }
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
 using System.Runtime.CompilerServices;
 
 namespace Pinyon.Store.Checks;
@@ -21,6 +22,9 @@ internal static class ByteArrays
 
     /// <summary>The shortest pooled array in the large object heap. One length serves many requests.</summary>
     private const int MinLargeBytes = 128 << 10;
+
+    /// <summary>The number of lengths that <see cref="RoundUp"/> has between two large powers of two.</summary>
+    private const int LengthsPerDoubling = 16;
 
     /// <summary>The number of unused arrays that <see cref="MediumPool"/> retains.</summary>
     private const int MaxMediumArrays = 16;
@@ -63,6 +67,17 @@ internal static class ByteArrays
         <= MaxMediumBytes => MediumPool.Rent(length),
         _ => LargePool.Rent(Math.Max(length, MinLargeBytes)),
     };
+
+    /// <summary>
+    /// Returns the length to <see cref="Rent"/> and to reserve for <paramref name="length"/> bytes. Similar lengths get
+    /// the same result, so that they share their arrays.
+    /// </summary>
+    public static int RoundUp(int length)
+    {
+        if (length <= MinLargeBytes) return (int)BitOperations.RoundUpToPowerOf2((uint)length);
+        long step = (1 << BitOperations.Log2((uint)length)) / LengthsPerDoubling;
+        return (int)Math.Min((length + step - 1) / step * step, Math.Max(length, Array.MaxLength));
+    }
 
     /// <summary>Returns an array from <see cref="Rent"/> to its pool.</summary>
     public static void Return(byte[] array)

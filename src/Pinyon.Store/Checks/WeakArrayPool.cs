@@ -11,7 +11,7 @@ namespace Pinyon.Store.Checks;
 /// </remarks>
 internal sealed class WeakArrayPool : ArrayPool<byte>
 {
-    private const int MaxArrays = 32;
+    private const int MaxArrays = 64;
 
     /// <summary>A reused array exceeds the requested length by at most one part in this many.</summary>
     private const int ExcessDivisor = 8;
@@ -20,16 +20,16 @@ internal sealed class WeakArrayPool : ArrayPool<byte>
     private readonly WeakReference<byte[]?>[] _arrays =
         [.. Enumerable.Range(0, MaxArrays).Select(static _ => new WeakReference<byte[]?>(null))];
 
-    private int _nextIndex;
+    /// <summary>The array that the next returned one replaces if the pool is full.</summary>
+    private int _replacedIndex;
 
     public override byte[] Rent(int minimumLength)
     {
         using (_lock.Enter())
         {
-            // Start with the most recently returned array, which may still be in the CPU cache.
-            for (int age = 1; age <= MaxArrays; age++)
+            // Both methods prefer the first places, so the arrays in use are few and may still be in the CPU cache.
+            foreach (WeakReference<byte[]?> reference in _arrays)
             {
-                WeakReference<byte[]?> reference = _arrays[(_nextIndex + MaxArrays - age) % MaxArrays];
                 if (!reference.TryGetTarget(out byte[]? array)) continue;
                 int excess = array.Length - minimumLength;
                 if (excess < 0 || excess > minimumLength / ExcessDivisor) continue;
@@ -47,8 +47,9 @@ internal sealed class WeakArrayPool : ArrayPool<byte>
         if (clearArray) Array.Clear(array);
         using (_lock.Enter())
         {
-            _arrays[_nextIndex].SetTarget(array);
-            _nextIndex = (_nextIndex + 1) % MaxArrays;
+            int index = Array.FindIndex(_arrays, static reference => !reference.TryGetTarget(out _));
+            if (index < 0) index = _replacedIndex = (_replacedIndex + 1) % MaxArrays;
+            _arrays[index].SetTarget(array);
         }
     }
 }

@@ -3,15 +3,20 @@ using System.Buffers;
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// An HTTP request body that is buffered in memory. Disposing it returns its bytes to the memory budget for all request
-/// bodies.
+/// An HTTP request body in a pooled buffer. Disposing the body releases its part of the memory budget for all request
+/// bodies, and leaves the buffer to the garbage collector unless <see cref="Recycle()"/> has been called.
 /// </summary>
+/// <remarks>
+/// A write that has returned its result no longer reads its key or value: the store and the peer connections have
+/// copied them, replicas and hints are read from the store, and queues copy their keys. After a timeout, a cancellation
+/// or another failure, the buffer is assumed to have readers, and is never used again.
+/// </remarks>
 /// <param name="reader">The reader, which has the budget.</param>
 /// <param name="maxBytes">The size limit.</param>
-/// <param name="copies">How often each byte counts against the budget.</param>
-internal sealed class RequestBody(RequestBodyReader reader, int maxBytes, int copies) : IDisposable
+internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDisposable
 {
     private byte[] _buffer = [];
+    private int _capacity;
     private int _length;
     private int _growthBytes;
 
@@ -21,33 +26,31 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes, int co
     /// <summary>The size limit of this body, in bytes.</summary>
     public int MaxBytes => maxBytes;
 
-    /// <summary>How often each byte counts against the budget.</summary>
-    public int Copies => copies;
-
     public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 
     /// <summary>Whether the buffer must grow before more bytes can be appended.</summary>
-    public bool IsFull => _length == _buffer.Length;
+    public bool IsFull => _length == _capacity;
 
     /// <summary>Copies as many of <paramref name="bytes"/> as fit into the buffer, and returns the others.</summary>
     public ReadOnlySequence<byte> Append(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> next = bytes.Slice(0, Math.Min(bytes.Length, _buffer.Length - _length));
+        ReadOnlySequence<byte> next = bytes.Slice(0, Math.Min(bytes.Length, _capacity - _length));
         next.CopyTo(_buffer.AsSpan(_length));
         _length += (int)next.Length;
         return bytes.Slice(next.End);
     }
 
     /// <summary>
-    /// Enlarges the buffer to <paramref name="size"/> bytes. Returns false if that would exceed the memory budget for
-    /// growing bodies, and the whole body has not been reserved.
+    /// Enlarges the buffer to <paramref name="size"/> bytes, for which it reserves <paramref name="countedBytes"/>.
+    /// Returns false if that would exceed the memory budget for growing bodies, and the whole body has not been
+    /// reserved.
     /// </summary>
-    public bool TryGrow(int size)
+    public bool TryGrow(int size, int countedBytes)
     {
-        if (Reservation is null)
+        if (Reservation is null && countedBytes > _growthBytes)
         {
-            if (!reader.TryReserve((copies * size) - _growthBytes, _growthBytes)) return false;
-            _growthBytes = copies * size;
+            if (!reader.TryReserve(countedBytes - _growthBytes, _growthBytes)) return false;
+            _growthBytes = countedBytes;
         }
 
         Resize(size);
@@ -64,37 +67,56 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes, int co
         ReleaseGrowthBytes();
     }
 
-    /// <summary>Frees the buffer but keeps the reservation, for a caller that has copied the bytes.</summary>
-    public void DiscardBytes()
+    /// <summary>
+    /// Returns the buffer to its pool, and keeps the reservation. Call this only if no write has been given any of the
+    /// bytes, or if each such write has returned its result.
+    /// </summary>
+    public void Recycle() => Return(TakeBuffer());
+
+    /// <summary>Returns the buffer to its pool, unless a write that was given its bytes has failed.</summary>
+    public void Recycle(IReadOnlyList<BatchSetResult> results)
     {
-        int size = _buffer.Length;
-        _buffer = [];
-        _length = 0;
-        reader.OnBufferDiscarded(size);
+        if (results.All(static result => result.Error is null)) Recycle();
     }
 
     /// <summary>Hands the bytes over to a caller that needs them only briefly, and keeps the reservation.</summary>
     public ReadOnlyMemory<byte> TakeBytes()
     {
         ReadOnlyMemory<byte> bytes = Bytes;
-        DiscardBytes();
+        TakeBuffer();
         return bytes;
     }
 
     public void Dispose()
     {
-        DiscardBytes();
+        TakeBuffer();
         ReleaseGrowthBytes();
         Reservation?.Dispose();
     }
 
+    private static void Return(byte[] buffer)
+    {
+        if (buffer.Length > 0) ByteArrays.Return(buffer);
+    }
+
+    private byte[] TakeBuffer()
+    {
+        byte[] buffer = _buffer;
+        _buffer = [];
+        _capacity = 0;
+        _length = 0;
+        return buffer;
+    }
+
     private void Resize(int size)
     {
-        int oldSize = _buffer.Length;
-        byte[] buffer = ByteArrays.Allocate(size);
-        Bytes.CopyTo(buffer);
-        _buffer = buffer;
-        reader.OnBufferDiscarded(oldSize);
+        _capacity = size;
+        if (size <= _buffer.Length) return;
+
+        byte[] smaller = _buffer;
+        _buffer = reader.Rent(size);
+        smaller.AsSpan(0, _length).CopyTo(_buffer);
+        Return(smaller);
     }
 
     private void ReleaseGrowthBytes()

@@ -11,10 +11,10 @@ namespace Pinyon.Server.Http.Limits;
 /// all in-flight bodies together.
 /// </summary>
 /// <remarks>
-/// Memory is allocated as bytes arrive, not according to Content-Length, so ten thousand clients that announce 64 MB
-/// and send ten bytes occupy only ten thousand small buffers. Small bodies count towards the budget but are always
-/// accepted, so that a few large, slow uploads cannot block all other requests. The upload timeout is used instead of
-/// Kestrel's minimum request body rate; see docs/internals/decisions.md#kestrel-limits.
+/// A buffer grows to at most eight times the bytes that have arrived, whatever Content-Length says, so ten thousand
+/// clients that announce 64 MB and send ten bytes occupy only ten thousand small buffers. Small bodies count towards
+/// the budget but are always accepted, so that a few large, slow uploads cannot block all other requests. The upload
+/// timeout is used instead of Kestrel's minimum request body rate; see docs/internals/decisions.md#kestrel-limits.
 /// </remarks>
 internal sealed class RequestBodyReader(
     int maxBytes, long maxTotalBytes, TimeProvider time, MemoryBudget? parent = null)
@@ -29,6 +29,9 @@ internal sealed class RequestBodyReader(
 
     private const int InitialBufferSize = 4 << 10;
 
+    /// <summary>The most memory that a growing body reserves for each byte that has arrived.</summary>
+    private const int MaxGrowthFactor = 8;
+
     /// <summary>
     /// A request body of up to this many bytes is always accepted, even when the memory budget for all bodies is
     /// exhausted.
@@ -36,14 +39,14 @@ internal sealed class RequestBodyReader(
     private const int AlwaysAcceptedBytes = 16 << 10;
 
     /// <summary>
-    /// Only discarded body buffers of at least this many bytes can trigger a forced garbage collection. At this size
+    /// Only new body buffers of at least this many bytes can trigger a forced garbage collection. At this size
     /// the collection is relatively cheap: it takes less time than receiving the body did.
     /// </summary>
     private const int LargeBufferSize = 8 << 20;
 
     private readonly MemoryBudget _wholeBodies = new(maxTotalBytes / 2, time, parent);
     private readonly MemoryBudget _growingBodies = new(maxTotalBytes / 2, time, parent);
-    private long _discardedBytes;
+    private long _allocatedBytes;
 
     /// <summary>The size limit for all bodies, in bytes.</summary>
     public int MaxBytes => maxBytes;
@@ -89,9 +92,7 @@ internal sealed class RequestBodyReader(
                 $"The body's encoding is {encoding}; send it without one.", StatusCodes.Status415UnsupportedMediaType);
         }
 
-        // A medium value is copied into frames for its owner and replica, which no other budget counts.
-        bool isMedium = request.ContentLength is > AlwaysAcceptedBytes and <= MemoryBudget.MaxUncountedBytes;
-        var body = new RequestBody(this, limit, isMedium ? MemoryPlan.CopiesPerValue : 1);
+        var body = new RequestBody(this, limit);
         try
         {
             await FillAsync(context, body, yieldsWhenStalled);
@@ -124,15 +125,25 @@ internal sealed class RequestBodyReader(
     public void Release(int bytes) => _growingBodies.Release(bytes);
 
     /// <summary>
-    /// Records that a request body's buffer is no longer used. Forces a garbage collection once the unused large
-    /// buffers add up to a quarter of the memory budget for request bodies. Otherwise, uncollected buffers could take
+    /// Rents a body's buffer. Forces a garbage collection once the large buffers that the pool could not supply add up
+    /// to a quarter of the memory budget for request bodies. Otherwise, unused buffers of other sizes could take
     /// several times that budget.
     /// </summary>
-    public void OnBufferDiscarded(int bytes)
+    public byte[] Rent(int size)
     {
-        if (bytes < LargeBufferSize || Interlocked.Add(ref _discardedBytes, bytes) < maxTotalBytes / 4) return;
-        Interlocked.Exchange(ref _discardedBytes, 0);
-        GC.Collect();
+        int length = ByteArrays.RoundUp(size);
+        if (length < LargeBufferSize) return ByteArrays.Rent(length);
+
+        long allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+        byte[] buffer = ByteArrays.Rent(length);
+        bool isNew = GC.GetAllocatedBytesForCurrentThread() - allocatedBefore >= length;
+        if (isNew && Interlocked.Add(ref _allocatedBytes, length) >= maxTotalBytes / 4)
+        {
+            Interlocked.Exchange(ref _allocatedBytes, 0);
+            ThreadPool.UnsafeQueueUserWorkItem(static _ => GC.Collect(), state: null);
+        }
+
+        return buffer;
     }
 
     /// <summary>Cancels the pending or next read of a request's <see cref="PipeReader"/>. Never throws.</summary>
@@ -182,12 +193,16 @@ internal sealed class RequestBodyReader(
                     if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
                     for (ReadOnlySequence<byte> rest = read.Buffer; !rest.IsEmpty; rest = body.Append(rest))
                     {
-                        if (!body.IsFull || body.TryGrow(GetNextSize(context.Request, body))) continue;
+                        if (!body.IsFull) continue;
+                        if (IoThreadLimits.MustLeaveToCopy(body.Bytes.Length)) await IoThread.LeaveAsync();
+                        long? length = context.Request.ContentLength;
+                        int size = GetNextSize(length, body, unreadBytes: rest.Length);
+                        if (body.TryGrow(size, CountBytes(size, length))) continue;
 
                         // The wait for memory does not count towards the client's upload timeout.
                         timer?.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
                         long waitTimestamp = time.GetTimestamp();
-                        await ReserveWholeBodyAsync(context, body);
+                        await ReserveWholeBodyAsync(context, body, size);
                         startTimestamp += time.GetTimestamp() - waitTimestamp;
                     }
                 }
@@ -212,27 +227,45 @@ internal sealed class RequestBodyReader(
     /// Returns the size to which a full body buffer grows, so that it can hold at least one more byte. Throws if that
     /// exceeds the size limit.
     /// </summary>
-    private static int GetNextSize(HttpRequest request, RequestBody body)
+    private static int GetNextSize(long? contentLength, RequestBody body, long unreadBytes)
     {
         int length = body.Bytes.Length;
         if (length == body.MaxBytes) throw TooLarge(body.MaxBytes);
+        if (contentLength is not { } wholeLength || wholeLength <= length)
+        {
+            return (int)Math.Min(Math.Max(InitialBufferSize, 2L * length), body.MaxBytes);
+        }
 
-        // Double the buffer, but do not exceed the request's Content-Length or the size limit.
-        long maxSize = Math.Min(request.ContentLength ?? body.MaxBytes, body.MaxBytes);
-        return (int)Math.Min(Math.Max(InitialBufferSize, 2L * length), Math.Max(maxSize, length + 1));
+        // Step back from the whole length, so that the last step is the largest, and the fewest bytes are copied again.
+        long allowedBytes = Math.Max(InitialBufferSize, MaxGrowthFactor * (length + unreadBytes));
+        int size = (int)wholeLength;
+        while (CountBytes(size, wholeLength) is var bytes && bytes > allowedBytes)
+        {
+            size = ((bytes - 1) / MaxGrowthFactor) + 1;
+        }
+
+        return size;
+    }
+
+    /// <summary>Returns the memory that a buffer of <paramref name="size"/> bytes counts as.</summary>
+    private static int CountBytes(int size, long? contentLength)
+    {
+        // A medium value is copied into frames for its owner and replica, which no other budget counts.
+        bool isMedium = size == contentLength && size > AlwaysAcceptedBytes && size <= MemoryBudget.MaxUncountedBytes;
+        return isMedium ? MemoryPlan.CopiesPerValue * size : ByteArrays.RoundUp(size);
     }
 
     /// <summary>
     /// Waits for memory for the whole body, and enlarges its buffer. A body of unknown length reserves the size limit.
     /// </summary>
-    private async ValueTask ReserveWholeBodyAsync(HttpContext context, RequestBody body)
+    private async ValueTask ReserveWholeBodyAsync(HttpContext context, RequestBody body, int nextSize)
     {
         long? length = context.Request.ContentLength;
-        int size = Math.Max((int)(length ?? 0), GetNextSize(context.Request, body));
-        long countedBytes = Math.Max(body.Copies * (length ?? body.MaxBytes), MemoryBudget.MaxUncountedBytes + 1);
+        int wholeBytes = CountBytes((int)(length ?? body.MaxBytes), length);
+        long countedBytes = Math.Max(wholeBytes, MemoryBudget.MaxUncountedBytes + 1);
         BudgetReservation reservation =
             await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
-        body.GrowWithin(reservation, size);
+        body.GrowWithin(reservation, Math.Max((int)(length ?? 0), nextSize));
     }
 
     private static BadHttpRequestException TooLarge(int limit) =>

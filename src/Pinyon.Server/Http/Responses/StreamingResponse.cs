@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Pinyon.Server.Http.Limits;
@@ -28,6 +29,14 @@ internal sealed class StreamingResponse(TimeProvider time)
 
     private const int SmallChunkSize = 16 << 10;
     private const int LargeSendBuffer = 256 << 10;
+
+    private const string JsonContentType = "application/json; charset=utf-8";
+
+    /// <summary>The JSON that a connection may buffer without a reservation or a timeout, in bytes.</summary>
+    private const int JsonChunkSize = 32 << 10;
+
+    private static readonly JsonWriterOptions JsonOptions =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
     private int _activeResponses;
 
@@ -71,13 +80,56 @@ internal sealed class StreamingResponse(TimeProvider time)
     /// <param name="memory">The memory that the response holds until it has been sent.</param>
     public Task SendJsonAsync<T>(HttpContext context, T body, JsonTypeInfo<T> type, long bytes, BatchReservation memory)
     {
-        context.Response.ContentType = "application/json; charset=utf-8";
+        context.Response.ContentType = JsonContentType;
         return SendReservedAsync(context, bytes, memory, async cancellationToken =>
         {
             await using var output = new ProgressReportingStream(context.Response.Body, memory);
             await JsonSerializer.SerializeAsync(output, body, type, cancellationToken);
             context.Response.BodyWriter.Write("\n"u8);
         });
+    }
+
+    /// <summary>Sends JSON as it is written, with the limits of <see cref="SendJsonAsync"/>.</summary>
+    /// <param name="context">The HTTP request and response.</param>
+    /// <param name="write">Writes the JSON, and yields the number of each item wherever the writing can pause.</param>
+    /// <param name="bytes">The approximate size of the response, which determines the timeout.</param>
+    /// <param name="memory">The memory that the response holds until it has been sent.</param>
+    public async Task WriteJsonAsync(
+        HttpContext context, Func<Utf8JsonWriter, IEnumerable<int>> write, long bytes, BatchReservation memory)
+    {
+        if (IoThreadLimits.MustLeaveToParse(bytes)) await IoThread.LeaveAsync();
+        context.Response.ContentType = JsonContentType;
+        await context.Response.StartAsync(CancellationToken.None);
+        PipeWriter output = context.Response.BodyWriter;
+        await using var json = new Utf8JsonWriter(output, JsonOptions);
+        using IEnumerator<int> items = write(json).GetEnumerator();
+        if (WriteChunk() is { } firstBytes)
+        {
+            await SendReservedAsync(context, bytes, memory, async cancellationToken =>
+            {
+                for (int? written = firstBytes; written is not null; written = WriteChunk())
+                {
+                    await output.FlushAsync(cancellationToken);
+                    memory.OnSent(written.Value);
+                }
+            });
+        }
+
+        // Returns the length of the chunk, or null if it was the last one, which Kestrel sends when the request ends.
+        int? WriteChunk()
+        {
+            long start = json.BytesCommitted;
+            bool hasMore = true;
+            while (hasMore && json.BytesCommitted + json.BytesPending - start < JsonChunkSize)
+            {
+                hasMore = items.MoveNext();
+            }
+
+            json.Flush();
+            if (hasMore) return (int)(json.BytesCommitted - start);
+            output.Write("\n"u8);
+            return null;
+        }
     }
 
     /// <summary>Sends parts of any size as the response body, with the limits of <see cref="SendJsonAsync"/>.</summary>

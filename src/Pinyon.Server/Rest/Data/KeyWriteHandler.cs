@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Primitives;
 using Pinyon.Server.Api;
+using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest.Contracts;
@@ -32,6 +33,10 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         bool isCollection = type is not EntryType.String;
         int maxBytes = isCollection ? collections.MaxImportBytes : bodies.MaxBytes;
         using RequestBody body = await bodies.ReadUpToAsync(request.Context, maxBytes, yieldsWhenStalled: false);
+        bool isParsed = isCollection || flags == ServedGroup.JsonFlag;
+        int length = body.Bytes.Length;
+        bool isLong = isParsed ? IoThreadLimits.MustLeaveToParse(length) : IoThreadLimits.MustLeaveToCopy(length);
+        if (isLong) await IoThread.LeaveAsync();
         using BatchReservation? memory =
             isCollection ? await collections.ReserveImportAsync(body, request.Aborted) : null;
         Memory<byte> bytes = isCollection ? collections.Import(type, body.TakeBytes, request.Aborted) : body.Bytes;
@@ -44,6 +49,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         SetResult result = condition is null
             ? default
             : await request.ServedGroup.SetAsync(request.Key, value, condition.Value, request.Aborted);
+        body.Recycle();
         await RespondAsync(request.Context, result, lease is null ? ConditionFailed : LeaseRefused);
     }
 

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Server.Http.Limits;
 
@@ -118,6 +119,48 @@ public sealed class RequestBodyReaderTests
         bodies.ReservedBytes.ShouldBe(0);
     }
 
+    [Theory]
+    [InlineData(17_000)]
+    [InlineData(65_000)]
+    [InlineData(70_000)]
+    [InlineData(1_300_000)]
+    public async Task A_body_reserves_at_most_eight_times_the_bytes_that_have_arrived(int length)
+    {
+        var bodies = new RequestBodyReader(length, 8 << 20, new FakeTimeProvider());
+        byte[] value = new byte[length];
+        new Random(length).NextBytes(value);
+        var sent = new Pipe(new PipeOptions(readerScheduler: PipeScheduler.Inline, useSynchronizationContext: false));
+        HttpContext context = Request(value, announced: true);
+        context.Features.Set<IRequestBodyPipeFeature>(new PipeBody(sent.Reader));
+        Task<RequestBody> reading = bodies.ReadAsync(context).AsTask();
+
+        int arrived = 0;
+        foreach (byte[] part in value.Chunk(1_000))
+        {
+            await sent.Writer.WriteAsync(part, TestContext.Current.CancellationToken);
+            arrived += part.Length;
+            bodies.ReservedBytes.ShouldBeInRange(arrived, 8 * arrived);
+        }
+
+        await sent.Writer.CompleteAsync();
+        using RequestBody body = await reading;
+        body.Bytes.Span.SequenceEqual(value).ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task The_buffer_of_a_failed_write_is_never_used_for_another_body()
+    {
+        var bodies = new RequestBodyReader(1 << 20, 8 << 20, TimeProvider.System);
+        RequestBody failed = await bodies.ReadAsync(Request(new byte[333_000], true));
+        ReadOnlyMemory<byte> borrowed = failed.Bytes;
+
+        failed.Recycle([new() { Key = "a" }, new() { Key = "b", Error = new(CacheFailure.TimedOut, "Timed out.") }]);
+        failed.Dispose();
+
+        using RequestBody next = await bodies.ReadAsync(Request(new byte[333_000], true));
+        next.Bytes.Span.Overlaps(borrowed.Span).ShouldBeFalse();
+    }
+
     [Fact]
     public async Task A_medium_body_also_reserves_its_copies_for_the_owner_and_the_replica()
     {
@@ -202,6 +245,8 @@ public sealed class RequestBodyReaderTests
         context.Request.ContentLength = announced ? body.Length : null;
         return context;
     }
+
+    private sealed record PipeBody(PipeReader Reader) : IRequestBodyPipeFeature;
 
     /// <summary>Lets a test run a callback after its timer was disposed, as the thread pool may.</summary>
     private sealed class LateTimers : FakeTimeProvider

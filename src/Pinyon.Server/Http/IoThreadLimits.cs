@@ -1,0 +1,19 @@
+namespace Pinyon.Server.Http;
+
+/// <summary>
+/// Decides when a request's work is too long for the shared I/O thread on which its handler may run. The handler then
+/// awaits <see cref="IoThread.LeaveAsync"/>, which moves only the rest of the calling method to the thread pool.
+/// </summary>
+internal static class IoThreadLimits
+{
+    private const int MaxCopiedBytes = 256 << 10;
+    private const int MaxParsedBytes = 32 << 10;
+
+    private static bool IsOnIoThread => SynchronizationContext.Current is IoThread;
+
+    /// <summary>Returns whether the caller must leave its thread before it copies that many bytes.</summary>
+    public static bool MustLeaveToCopy(long bytes) => bytes > MaxCopiedBytes && IsOnIoThread;
+
+    /// <summary>Returns whether the caller must leave its thread before it parses or encodes that many bytes.</summary>
+    public static bool MustLeaveToParse(long bytes) => bytes > MaxParsedBytes && IsOnIoThread;
+}
