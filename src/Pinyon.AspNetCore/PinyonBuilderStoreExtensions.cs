@@ -73,7 +73,7 @@ public static class PinyonBuilderStoreExtensions
             .AddSingleton(services =>
             {
                 CacheGroup pages = groupReference.GetGroup(services);
-                pages.Api.WaitingRequests = WaitingRequests.None;
+                pages.Api.CallKinds = CallKinds.Optional;
                 return new DependentPages(pages);
             })
             .AddSingleton<IOutputCacheStore>(services =>

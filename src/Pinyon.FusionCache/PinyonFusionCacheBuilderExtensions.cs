@@ -98,8 +98,8 @@ public static class PinyonFusionCacheBuilderExtensions
         CacheGroup backupGroup = backups.GetGroup(services);
 
         // In an outage, FusionCache runs its factory and recovers its failed writes by itself.
-        entryGroup.Api.WaitingRequests = WaitingRequests.None;
-        backupGroup.Api.WaitingRequests = WaitingRequests.None;
+        entryGroup.Api.CallKinds = CallKinds.Optional;
+        backupGroup.Api.CallKinds = CallKinds.Optional;
         TimeProvider time = services.GetTimeProvider();
         string prefix = CreateKeyPrefix(options.CacheName);
         bool evicts = entryGroup.Api.Options.EvictionScope is not EvictionScope.None;

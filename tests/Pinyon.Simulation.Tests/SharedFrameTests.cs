@@ -252,7 +252,7 @@ public sealed class SharedFrameTests
             bool[] areLate = await Task.WhenAll(new[] { first, second }.Select(async timeout =>
             {
                 var deadline = Deadline.After(TimeSpan.FromMilliseconds(timeout), _time);
-                ForwardResult result = await caller.Router.ExecuteBatchAsync(
+                ForwardResult result = await caller.Router.Frames.SendBatchAsync(
                     PeerOperation.Get, [new BatchItem { Key = key }], [0], deadline, CancellationToken.None);
                 return result.Outcomes is [{ Error.Failure: CacheFailure.TimedOut }];
             }));

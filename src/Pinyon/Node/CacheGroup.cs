@@ -39,6 +39,7 @@ public sealed class CacheGroup : ICacheGroup
     /// <summary>The maximum length of the prefix in <see cref="RemoveByPrefixAsync"/>, in bytes.</summary>
     public const int MaxPrefixLength = PeerItem.MaxPrefixLength;
 
+    private readonly KeyGetter _getter;
     private readonly Broadcaster _broadcaster;
     private readonly KeyExplainer _explainer;
     private readonly AtomicUpdateSender _updater;
@@ -55,13 +56,14 @@ public sealed class CacheGroup : ICacheGroup
         NodeContext node)
     {
         Router = router;
+        _getter = router.Getter;
         _broadcaster = new Broadcaster(router.LocalGroup, views, node);
         _explainer = new KeyExplainer(router, views, node);
         _scanner = new ClusterScanner(router, scans, views);
         _leases = new LoadLeaseRequester(router, waiters, node);
         _updater = new AtomicUpdateSender(router);
         _batches = new BatchMapper(router);
-        router.LoadMissingAsync = new LeasedLoader(router, _leases, views, node).LoadMissingAsync;
+        router.Admission.LoadMissingAsync = new LeasedLoader(router, _leases, views, node).LoadMissingAsync;
         LoaderAuditor? audits = router.LocalGroup.Options.AuditRatio > 0 ? new(router, node) : null;
         Api = new GroupApi(router, _scanner, node)
         {
@@ -95,7 +97,7 @@ public sealed class CacheGroup : ICacheGroup
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return Router.ReadAsync(key, load: true, streamLargeValue: false, cancellationToken);
+        return _getter.GetAsync(key, load: true, streams: false, options: null, cancellationToken);
     }
 
     /// <summary>
@@ -120,7 +122,7 @@ public sealed class CacheGroup : ICacheGroup
     {
         using var scope = CallerContext.Leave();
         ArgumentNullException.ThrowIfNull(destination);
-        return Router.ReadAsync(key, destination, cancellationToken);
+        return _getter.CopyToAsync(key, destination, cancellationToken);
     }
 
     /// <summary>
@@ -160,7 +162,7 @@ public sealed class CacheGroup : ICacheGroup
     public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return Router.ReadAsync(key, load: false, streamLargeValue: false, cancellationToken);
+        return _getter.GetAsync(key, load: false, streams: false, options: null, cancellationToken);
     }
 
     /// <inheritdoc/>

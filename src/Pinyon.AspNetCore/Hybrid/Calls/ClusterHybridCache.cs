@@ -44,7 +44,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     public ClusterHybridCache(CacheGroup group, PinyonHybridCacheOptions options, IServiceProvider services)
     {
         L2Cache l2 = group.Api.L2;
-        group.Api.WaitingRequests = WaitingRequests.Writes;
+        group.Api.CallKinds = CallKinds.OptionalReads;
         Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeApi.MeterName);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(

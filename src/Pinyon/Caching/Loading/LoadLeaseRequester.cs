@@ -186,7 +186,7 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LoadLeaseWaiterLi
         ArgumentOutOfRangeException.ThrowIfLessThan(leaseDuration, MinDuration);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(leaseDuration, MaxDuration);
 
-        CacheEntry? entry = await router.ReadAsync(key, load, streamLargeValue, cancellationToken);
+        CacheEntry? entry = await router.Getter.GetAsync(key, load, streamLargeValue, options: null, cancellationToken);
         return entry is null
             ? await LeaseMissingKeyAsync(key, leaseDuration, streamLargeValue, cancellationToken)
             : new GetOrLeaseResult { Entry = entry };
@@ -214,7 +214,7 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LoadLeaseWaiterLi
             var item = new PeerItem(key.WithSlot(router.LocalGroup.SlotMapping)) { IsRepeated = true };
             if (hasEntry)
             {
-                entry = await router.RequestEntryAsync(item, load: false, streamLargeValue, cancellationToken);
+                entry = await router.Getter.RequestAsync(item, load: false, streamLargeValue, cancellationToken);
             }
 
             return entry is null && deadline.Remaining > TimeSpan.Zero;
@@ -392,16 +392,16 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LoadLeaseWaiterLi
     }
 
     private ValueTask<ItemOutcome[]> AcquireManyAsync(PeerItem[] items, CancellationToken token) =>
-        router.ExecuteAsync(PeerOperation.AcquireLoadLease, items, token);
+        router.ExecuteBatchAsync(router.CreateRequest(PeerOperation.AcquireLoadLease, items), token);
 
     private ValueTask<ItemOutcome[]> RenewManyAsync(PeerItem[] items, CancellationToken token) =>
-        router.ExecuteAsync(PeerOperation.RenewLoadLease, items, token);
+        router.ExecuteBatchAsync(router.CreateRequest(PeerOperation.RenewLoadLease, items), token);
 
     private ValueTask<ItemOutcome[]> SetManyAsync(PeerItem[] items, CancellationToken token) =>
-        router.ExecuteAsync(PeerOperation.SetWithLoadLease, items, token);
+        router.ExecuteBatchAsync(router.CreateRequest(PeerOperation.SetWithLoadLease, items), token);
 
     private ValueTask<ItemOutcome[]> ReleaseManyAsync(PeerItem[] items, CancellationToken token) =>
-        router.ExecuteAsync(PeerOperation.ReleaseLoadLease, items, token);
+        router.ExecuteBatchAsync(router.CreateRequest(PeerOperation.ReleaseLoadLease, items), token);
 
     // Sends a request that uses a lease. The key's owner accepts only a version that it has issued for the key, so a
     // forged token never reaches the owner's clock or store.

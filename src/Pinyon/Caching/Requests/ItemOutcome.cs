@@ -123,6 +123,9 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     public static ItemOutcome[] CreateGoneOutcomes(int count) =>
         [.. Enumerable.Repeat(FromError(CreateGoneError()), count)];
 
+    /// <summary>Returns the result, or throws the error.</summary>
+    public PeerResult GetResult() => Error is null ? Result : throw Error;
+
     /// <summary>Returns the result of a procedure.</summary>
     /// <exception cref="CacheException">The procedure did not run, or its result was lost.</exception>
     public ReadOnlyMemory<byte> GetProcedureResult() => Result.Status switch

@@ -41,11 +41,10 @@ internal sealed class PeerRequestSender(
     /// </summary>
     /// <param name="call">The request that the batch belongs to.</param>
     /// <param name="batch">The target member and the indexes of the items to send.</param>
-    /// <param name="attempts">The number of requests that have already been sent to this member for the batch.</param>
     /// <param name="cancellationToken">Cancels waiting for replies.</param>
-    public async ValueTask SendBatchAsync(
-        RoutedRequest call, TargetBatch batch, int attempts, CancellationToken cancellationToken)
+    public async ValueTask SendBatchAsync(RoutedRequest call, TargetBatch batch, CancellationToken cancellationToken)
     {
+        int attempts = 0;
         List<int> pending = batch.Indexes;
         try
         {
@@ -67,7 +66,8 @@ internal sealed class PeerRequestSender(
         }
         catch (PeerException exception)
         {
-            RecordFailure(call, pending, batch.Target, exception);
+            if (call.Operation.IsRead()) counters.PeerErrors.Add(pending.Count);
+            call.RecordFailure(pending, batch.Target, exception);
         }
         catch (CacheException error) when (error.Failure is CacheFailure.OutcomeUnknown)
         {
@@ -156,7 +156,7 @@ internal sealed class PeerRequestSender(
     /// <paramref name="call"/>.
     /// </summary>
     /// <returns>The indexes of the items that must be resent.</returns>
-    public List<int> ProcessReply(
+    private List<int> ProcessReply(
         RoutedRequest call, List<int> indexes, RequestTarget target, in SentRequest sent, PeerReply reply)
     {
         if (target.Link is { } link)
@@ -167,16 +167,6 @@ internal sealed class PeerRequestSender(
 
         if (call.Operation.IsRead()) CountReads(reply);
         return call.RecordReply(indexes, reply, target, mayRetry: sent.Attempts < PeerRequest.MaxDeadlineRejections);
-    }
-
-    /// <summary>Records a transport error as the outcome of the given items.</summary>
-    /// <returns>An empty list, because no item is resent to the same member.</returns>
-    public List<int> RecordFailure(
-        RoutedRequest call, List<int> indexes, RequestTarget target, PeerException exception)
-    {
-        if (call.Operation.IsRead()) counters.PeerErrors.Add(indexes.Count);
-        call.RecordFailure(indexes, target, exception);
-        return RoutedRequest.NoIndexes;
     }
 
     // Returns how long the receiving member may apply a write attempt that is sent now, and records when that ends.

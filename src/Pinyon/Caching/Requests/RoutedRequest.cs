@@ -141,6 +141,9 @@ internal sealed record RoutedRequest(
         return true;
     }
 
+    /// <summary>Counts the reads that a fallback node has served instead of the owner.</summary>
+    public int CountFallbackReads() => Outcomes.Count(outcome => outcome.IsFallbackRead(Operation));
+
     public PeerItem[] GetItems(List<int> indexes)
     {
         if (indexes.Count == Items.Length) return Items;

@@ -171,7 +171,9 @@ internal sealed class PeerRequestHandler(
                 new(new PeerResult(await new RemovalAnnouncer(group, views, node).HandleAsync(request))),
             PeerOperation.ReportReads => new(group.ReadReporter.Receive(request)),
             PeerOperation.DropEntries => new(await group.Receiver.DropEntriesAsync(request, group.SlotScanner)),
-            _ => new(await ClearAsync(group, request, token)),
+            PeerOperation.Clear or PeerOperation.RemoveTag or PeerOperation.RemovePrefix =>
+                new(await ClearAsync(group, request, token)),
+            _ => new(Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Refused))),
         };
 
     // Builds the results for a request that names a group that this node cannot store. A key that another member owns

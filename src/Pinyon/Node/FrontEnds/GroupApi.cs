@@ -18,6 +18,8 @@ namespace Pinyon.FrontEnds;
 /// <remarks>Unlike the public methods, these methods do not call <see cref="CallerContext.Leave"/>.</remarks>
 internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, NodeContext node)
 {
+    private readonly KeyGetter _getter = router.Getter;
+
     public bool HasLoader => router.LocalGroup.HasLoader;
 
     public required L2Cache L2 { get; init; }
@@ -32,11 +34,11 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
 
     public required RemovalReplayer Removals { get; init; }
 
-    /// <inheritdoc cref="Requests.WaitingRequests"/>
-    public WaitingRequests WaitingRequests
+    /// <inheritdoc cref="Requests.CallKinds" path="/summary"/>
+    public CallKinds CallKinds
     {
-        get => router.WaitingRequests;
-        set => router.WaitingRequests = value;
+        get => router.Admission.Kinds;
+        set => router.Admission.Kinds = value;
     }
 
     public required LoadLeaseRequester Leases { get; init; }
@@ -64,7 +66,7 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
         CacheKey key, bool load, Index start, CancellationToken cancellationToken = default)
     {
         PeerReadOptions? options = start.Equals(Index.Start) ? null : new(start);
-        return await router.ReadAsync(key, load, streamLargeValue: true, options, cancellationToken) is { } entry
+        return await _getter.GetAsync(key, load, streams: true, options, cancellationToken) is { } entry
             ? new CacheEntryStream(entry, start)
             : null;
     }
@@ -74,11 +76,12 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     /// <see cref="CacheEntry.Stream"/>, which the caller must dispose. Loads only if <paramref name="load"/> is true.
     /// </summary>
     public ValueTask<CacheEntry?> OpenAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
-        router.ReadAsync(key, load, streamLargeValue: true, cancellationToken);
+        _getter.GetAsync(key, load, streams: true, options: null, cancellationToken);
 
     /// <summary>Works like <see cref="OpenAsync"/>, but never loads, and also returns an encoded collection.</summary>
     public ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
-        router.ReadAnyTypeAsync(key, cancellationToken);
+        router.Frames.SendAsync(
+            PeerOperation.Get, ItemMapper.ToItem(key), streams: true, ItemMapper.ToEntryOfAnyType, cancellationToken);
 
     /// <summary>
     /// Stores a value, unless a clear or a removal by tag or prefix after <paramref name="startVersion"/> applies to
@@ -153,9 +156,9 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     public ValueTask LockAsync(TransactionCoordinator transaction, CacheKey[] keys) =>
         transaction.LockAsync(router, keys);
 
-    /// <inheritdoc cref="RequestRouter.LoadAtOwnerAsync"/>
+    /// <inheritdoc cref="KeyGetter.LoadAtOwnerAsync"/>
     public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken token) =>
-        router.LoadAtOwnerAsync(key, isRepeated, token);
+        _getter.LoadAtOwnerAsync(key, isRepeated, token);
 
     /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
     public int GetSlot(in CacheKey key) => key.WithSlot(router.LocalGroup.SlotMapping).Slot;

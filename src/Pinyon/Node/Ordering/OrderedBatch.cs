@@ -275,7 +275,7 @@ internal sealed class OrderedBatch(
         if (lane.Operation is PeerOperation.ControlTransaction) return RunTransactionsAsync(lane);
         return lane.Operation.Has(OperationTraits.EndsWithClient) && Disconnected.CanBeCanceled
             ? SendWhileConnectedAsync(lane, deadline)
-            : router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, cancellationToken);
+            : router.Frames.SendBatchAsync(lane.Operation, _items, lane.Indexes, deadline, cancellationToken);
     }
 
     private async ValueTask<ForwardResult> RunTransactionsAsync(Lane lane) =>
@@ -285,7 +285,7 @@ internal sealed class OrderedBatch(
     {
         try
         {
-            return await router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, Disconnected);
+            return await router.Frames.SendBatchAsync(lane.Operation, _items, lane.Indexes, deadline, Disconnected);
         }
         catch (OperationCanceledException) when (Disconnected.IsCancellationRequested)
         {

@@ -1,0 +1,101 @@
+using System.Buffers;
+using System.Runtime.CompilerServices;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Operations;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Reads single keys for callers on this node. A read completes synchronously if the entry is in this node's store or
+/// near cache, and otherwise becomes a request to the key's owner.
+/// </summary>
+internal sealed class KeyGetter(RequestRouter router, NodeContext node)
+{
+    private readonly LocalGroup _group = router.LocalGroup;
+    private readonly LocalAccessor _local = router.Local;
+
+    /// <summary>Reads a string.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="load">Whether to call the loader on a miss.</param>
+    /// <param name="streams">Whether to return a large value as a stream instead of copying it.</param>
+    /// <param name="options">The bytes that the owner may omit; see <see cref="CacheEntry.OmittedLength"/>.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    public ValueTask<CacheEntry?> GetAsync(
+        CacheKey key, bool load, bool streams, PeerReadOptions? options, CancellationToken cancellationToken)
+    {
+        ItemMapper.ThrowIfEmpty(key);
+        key = key.WithSlot(_group.SlotMapping);
+        return node.Meter.StartRequest(load ? "get" : "get_if_present", _group.Name) is { } watch
+            ? watch.CompleteAsync(GetCoreAsync(key, load, streams, options, cancellationToken), ResultTags.ForEntry)
+            : GetCoreAsync(key, load, streams, options, cancellationToken);
+    }
+
+    /// <summary>
+    /// Reads one key into a buffer writer, and loads the key if it is missing. Allocates nothing if the value is small
+    /// and is in this node's store or near cache.
+    /// </summary>
+    /// <returns>True if the key has a value.</returns>
+    public ValueTask<bool> CopyToAsync(CacheKey key, IBufferWriter<byte> destination, CancellationToken token)
+    {
+        ItemMapper.ThrowIfEmpty(key);
+        key = key.WithSlot(_group.SlotMapping);
+        return node.Meter.StartRequest("get", _group.Name) is { } watch
+            ? watch.CompleteAsync(CopyToCoreAsync(key, destination, token), ResultTags.ForPresence)
+            : CopyToCoreAsync(key, destination, token);
+    }
+
+    /// <summary>
+    /// Reads or loads an entry of any type that <see cref="LocalAccessor"/> could not serve. A large value is returned
+    /// as a stream.
+    /// </summary>
+    /// <exception cref="CacheException">The operation failed.</exception>
+    public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken cancellationToken)
+    {
+        _group.Counters.Gets.Add(1);
+        var item = new PeerItem(key) { IsRepeated = isRepeated };
+        return node.Meter.StartRequest("get", _group.Name) is { } watch
+            ? watch.CompleteAsync(SendAsync(), static outcome => ResultTags.ForPresence(outcome.IsFound))
+            : SendAsync();
+
+        ValueTask<ItemOutcome> SendAsync() => router.Frames.SendAsync(
+            PeerOperation.Load, item, streams: true, static result => new ItemOutcome(result), cancellationToken);
+    }
+
+    /// <summary>Reads a string at its owner.</summary>
+    public ValueTask<CacheEntry?> RequestAsync(in PeerItem item, bool load, bool streams, CancellationToken token)
+    {
+        _group.Counters.Gets.Add(1);
+        PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
+        return router.Frames.SendAsync(operation, item, streams, static result => ItemMapper.ToEntry(result), token);
+    }
+
+    private ValueTask<bool> CopyToCoreAsync(CacheKey key, IBufferWriter<byte> destination, CancellationToken token) =>
+        _local.CopyTo(key, destination) switch
+        {
+            LocalReadStatus.Hit => new(true),
+            LocalReadStatus.Miss => new(false),
+            LocalReadStatus.WrongType => ValueTask.FromException<bool>(FailureMapper.CreateWrongTypeException()),
+            _ => ValueCopier.CopyAsync(RequestAsync(new(key), load: true, streams: true, token), destination, token),
+        };
+
+    private ValueTask<CacheEntry?> GetCoreAsync(
+        in CacheKey key, bool load, bool streams, PeerReadOptions? options, CancellationToken cancellationToken)
+    {
+        var buffer = new EntryBuffer(streams ? PeerResult.MaxInlineValueLength : int.MaxValue);
+        LocalReadStatus status = _local.Read(key, load, ref buffer, out EntryHeader entry);
+        if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
+        return CompleteAsync(status, key, load, streams, options, cancellationToken);
+    }
+
+    // Not inlined, so that a hit does not clear the stack space of a request.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ValueTask<CacheEntry?> CompleteAsync(
+        LocalReadStatus status, in CacheKey key, bool load, bool streams, PeerReadOptions? options,
+        CancellationToken cancellationToken) => status switch
+        {
+            LocalReadStatus.Miss => default,
+            LocalReadStatus.WrongType => ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException()),
+            _ => RequestAsync(new(key) { ReadOptions = options }, load, streams, cancellationToken),
+        };
+}
