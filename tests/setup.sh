@@ -9,8 +9,8 @@ usage() {
     cat <<'TEXT'
 Usage: tests/setup.sh [integration | all | release | fuzz]
 
-  integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, MySQL, SQLite and
-               clients (the default); PostgreSQL 18 and MySQL need micromamba
+  integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, MySQL, SQLite, nginx
+               and clients (the default); PostgreSQL 18 and MySQL need micromamba
   all          these, and Chromium, a C compiler, promtool, grpcurl, the Aspire
                CLI, the test suite of Redis and frameworks that use Redis; needs
                micromamba and Node.js 26
@@ -51,7 +51,7 @@ install_packages() {
     as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends "${missing[@]}" </dev/null
     for package in "${missing[@]}"; do
         [[ -d /run/systemd/system ]] || break
-        if [[ $package =~ ^(etcd-server|redis-server|postgresql|pgbouncer|.*-exporter)$ ]]; then
+        if [[ $package =~ ^(etcd-server|redis-server|postgresql|pgbouncer|nginx|.*-exporter)$ ]]; then
             as_root systemctl disable "${package/etcd-server/etcd}"
         elif [[ $package == docker.io ]]; then
             as_root systemctl disable docker.socket docker containerd
@@ -170,7 +170,7 @@ install_emulators() {
 }
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
-    sqlite3 postgresql pgbouncer mariadb-server-core mariadb-client-core)
+    sqlite3 postgresql pgbouncer mariadb-server-core mariadb-client-core nginx)
 slow_packages=(chromium gcc libc6-dev zlib1g-dev iptables)
 case ${1-integration} in
     integration)

@@ -11,6 +11,7 @@ using Pinyon.Cli.Leave;
 using Pinyon.Cli.Members;
 using Pinyon.Cli.Output;
 using Pinyon.Cli.Top;
+using Pinyon.Cli.Warm;
 
 namespace Pinyon.Cli;
 
@@ -30,6 +31,7 @@ internal static class PinyonCommand
         ("delete", ["del", "rm", "remove", "unlink"]),
         ("scan", ["keys", "ls", "list"]),
         ("invalidate", ["clear", "flush", "flushdb", "flushall", "purge"]),
+        ("warm", ["preload", "prefetch", "prime", "warmup"]),
         ("explain", ["owner", "ttl", "type", "inspect"]),
         ("members", ["status", "info", "nodes", "peers", "cluster"]),
         ("top", ["stats", "monitor"]),
@@ -99,6 +101,7 @@ internal static class PinyonCommand
         new DeleteCommand(),
         new ScanCommand(),
         new InvalidateCommand(),
+        new WarmCommand(),
         new ExplainCommand(),
         new MembersCommand(),
         new TopCommand(),

@@ -29,6 +29,8 @@ internal sealed partial class LoaderChecker(
         {
             string line = $"{(checkResult.Succeeded ? "ok" : "FAILED"),-8}{checkResult.Group}: {checkResult.Message}";
             await output.WriteLineAsync(SafeText.EscapeLines(line));
+            if (checkResult.Note is not { } note) continue;
+            await output.WriteLineAsync(SafeText.Escape($"note    {checkResult.Group}: {note}"));
         }
 
         return Array.TrueForAll(checkResults, checkResult => checkResult.Succeeded)
@@ -65,8 +67,20 @@ internal sealed partial class LoaderChecker(
                 LoadStatus.TimedOut =>
                     $"No response within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
                 _ => result.Message,
-            });
+            },
+            setting.Directory is null && result.Status is LoadStatus.Found ? DescribeCaching(result) : null);
     }
+
+    /// <summary>Says why a value from a web server or a database would not be served from the cache.</summary>
+    private static string? DescribeCaching(LoadResult result) => result switch
+    {
+        { IsPrivate: true } => "The value is not cached, because the origin sends private, no-store or Vary: *.",
+        { Tags: [TagList.Any] } => "The value is not cached, because its tags are malformed, too long or too many.",
+        { IsCacheable: false } or { TimeToLive.Ticks: 0, StaleWhileRevalidate: null } =>
+            "Every read will go to the origin, because a header such as max-age=0 or no-cache makes the value expire "
+            + "at once. Set override-cache-headers=on to use the group's lifetime instead.",
+        _ => null,
+    };
 
     private static async Task<LoadResult> LoadAsync(
         GroupOptions group, string key, TimeProvider time, CancellationToken cancellationToken)
@@ -106,5 +120,5 @@ internal sealed partial class LoaderChecker(
     private static partial void LogFailed(ILogger logger, string group, string reason);
 
     /// <summary>The result of testing one group's loader, with a message for the operator.</summary>
-    private sealed record CheckResult(string Group, bool Succeeded, string Message);
+    private sealed record CheckResult(string Group, bool Succeeded, string Message, string? Note = null);
 }

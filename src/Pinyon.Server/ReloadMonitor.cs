@@ -1,19 +1,25 @@
 using Pinyon.Peering;
 using Pinyon.Reports;
 using Pinyon.Server.Access;
+using Pinyon.Server.Configuration;
 using Pinyon.Server.Membership;
 
 namespace Pinyon.Server;
 
-/// <summary>Reports the files that the server reloads while it runs, but cannot use in their current state.</summary>
+/// <summary>
+/// Reports the files that the server reloads while it runs, but cannot use in their current state, and the problems of
+/// its origins.
+/// </summary>
 internal sealed class ReloadMonitor(
     TokenAuthenticator tokens,
     PeeringOptions peering,
+    ServerGroups groups,
     HttpsCertificateProvider? certificate = null,
     IMembershipProvider? membership = null)
 {
-    public IEnumerable<HealthProblem> Problems =>
-        Messages.OfType<string>().Select(message => new HealthProblem(HealthProblem.UnusableFile, message));
+    public IEnumerable<HealthProblem> Problems => Messages.OfType<string>()
+        .Select(message => new HealthProblem(HealthProblem.UnusableFile, message))
+        .Concat(groups.Problems);
 
     private string?[] Messages =>
         [tokens.Problem, peering.Identity?.Problem, certificate?.Problem, (membership as FileMembership)?.Problem];

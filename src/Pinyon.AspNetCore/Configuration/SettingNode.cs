@@ -38,6 +38,9 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
     /// </summary>
     public bool IsListEntry { get; init; }
 
+    /// <summary>Whether the setting is an empty string in JSON. Like <c>null</c>, that counts as not set.</summary>
+    public bool IsEmptyText { get; private set; }
+
     public bool IsSet => Value is not null || Children.Count > 0 || IsInvalid;
 
     public bool HasErrors => IsInvalid || Children.Exists(child => child.HasErrors);
@@ -108,6 +111,7 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
                 node.Value = text;
             }
 
+            node.IsEmptyText = element.ValueKind is JsonValueKind.String && node.Value is null;
             return node;
         }
     }

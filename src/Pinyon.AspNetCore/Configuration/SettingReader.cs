@@ -35,6 +35,10 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
     /// </summary>
     public SettingNode? Find(string key) => FindAll(key).FirstOrDefault();
 
+    /// <summary>Returns a setting that <see cref="Find"/> skips because it is an empty string, or null.</summary>
+    public SettingNode? FindEmptyText(string key) => sources.SelectMany(source => source.Children)
+        .FirstOrDefault(node => node.IsEmptyText && SettingNode.KeysEqual(node.Key, key));
+
     /// <summary>Returns a reader for a nested section, or null if no source has that section.</summary>
     public SettingReader? GetSection(string key) => FindAll(key) is [_, ..] nodes ? new(nodes, errors) : null;
 

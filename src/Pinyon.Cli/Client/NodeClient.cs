@@ -167,6 +167,7 @@ internal sealed class NodeClient(
         if (token is not null) message.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}");
         if (request.IfAbsent) message.Headers.TryAddWithoutValidation("If-None-Match", "*");
         if (request.IfVersion is { } version) message.Headers.TryAddWithoutValidation("If-Match", $"\"{version}\"");
+        if (request.Range is { } range) message.Headers.TryAddWithoutValidation("Range", range);
         if (request.Body is not { } body) return message;
 
         // Without Expect, a node that refuses the body closes the connection, and its error message is lost.
@@ -201,6 +202,9 @@ internal sealed record NodeRequest(HttpMethod Method, string Path)
 
     /// <summary>The version that the key's entry must have, or null.</summary>
     public string? IfVersion { get; init; }
+
+    /// <summary>The value of the <c>Range</c> header, or null.</summary>
+    public string? Range { get; init; }
 
     /// <summary>Whether the node may take any time to respond. Connecting still has a timeout.</summary>
     public bool HasNoTimeout { get; init; }

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Pinyon.Cli.Warm;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Keys;
@@ -12,4 +13,5 @@ namespace Pinyon.Cli.Keys;
 [JsonSerializable(typeof(BatchDeleteOutcome))]
 [JsonSerializable(typeof(ScannedKey))]
 [JsonSerializable(typeof(Invalidation))]
+[JsonSerializable(typeof(WarmSummary))]
 internal sealed partial class KeyJsonContext : JsonSerializerContext;

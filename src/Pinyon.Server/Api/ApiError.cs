@@ -129,6 +129,10 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
         _ => InvalidReply,
     };
 
+    /// <summary>Returns the explanation for a client, which for a failed load includes the cause.</summary>
+    public string Explain(CacheException failure) =>
+        this == LoadFailed && LoadFailureCauses.Find(failure.Message) is { } cause ? $"{Message} {cause}" : Message;
+
     /// <summary>Returns the error for one key of a batch get.</summary>
     public static ApiError FromBatchRead(CacheFailure failure) =>
         failure is CacheFailure.TooLarge ? ResponseFull : From(failure);

@@ -1,7 +1,7 @@
-using System.Text.RegularExpressions;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Configuration;
-using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
@@ -16,7 +16,7 @@ namespace Pinyon.Server.Configuration;
 /// <remarks>
 /// Error messages never quote a value that may contain a password, because a user may paste one into the wrong option.
 /// </remarks>
-internal sealed partial class ConfiguredGroup
+internal sealed class ConfiguredGroup
 {
     public const string OriginForm =
         $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
@@ -32,31 +32,47 @@ internal sealed partial class ConfiguredGroup
     /// <summary>The memory of an SQL load as a multiple of its value: the driver's row, UTF-16 and UTF-8.</summary>
     private const int SqlValueCopies = 4;
 
-    private string _query = "";
-    private string _connection = "";
+    private static readonly string[] ConnectionKeys = ["Connection", "ConnectionFile", "ConnectionEnv"];
+
+    private readonly ConfiguredHeader[] _headers;
+    private KeyTemplate _keys = KeyTemplate.WholeKey;
+    private SqlQuery? _query;
+    private Secret? _connection;
+    private Secret? _authorities;
 
     /// <summary>
     /// Reads the settings that describe a cache group's origin, such as <c>From</c> and <c>Query</c>, from the group's
     /// configuration section. <see cref="PinyonOptionsBinder"/> reads the group's other settings.
     /// </summary>
-    public ConfiguredGroup(SettingReader reader, GroupOptions options)
+    public ConfiguredGroup(SettingReader reader, GroupOptions options, ConfigurationInput input)
     {
         Options = options;
         Reader = reader;
-        bool isOriginValid = reader.TryRead("From", ReadOrigin, out _) || reader.Find("From") is null;
-        reader.Bind("Query", ParseQuery, query => _query = query);
-        reader.Bind("Connection", ParseConnection, text => _connection = text);
-        reader.Bind("ConnectionFile", ReadConnectionFile, text => _connection = text);
-        reader.Bind("ConnectionEnv", ReadConnectionVariable, text => _connection = text);
-        reader.Bind("CheckKey", ParseCheckKey, key => CheckKey = key);
+        HasOrigin = reader.Find("From") is not null;
+        if (!HasOrigin && reader.FindEmptyText("From") is { } empty)
+        {
+            reader.Reject(empty, "is empty; name the origin, or remove the setting for a group without one");
+        }
+
+        bool hasValidKeys = reader.TryRead("KeyTemplate", ReadKeyTemplate, out _) || reader.Find("KeyTemplate") is null;
+        bool isOriginValid = hasValidKeys && (reader.TryRead("From", ReadOrigin, out _) || !HasOrigin);
+        _headers = ConfiguredHeader.ReadAll(reader, input);
+        reader.Bind("CaFile", name => Secret.FromFile(name, input, FindAuthorityError), file => _authorities = file);
+        reader.Bind("OverrideCacheHeaders", Switch, isOn => OverridesCacheHeaders = isOn);
+        reader.Bind("Query", text => SqlQuery.Parse(text, _keys), query => _query = query);
+        reader.Bind("Connection", text => Secret.FromText(text, FindConnectionError), SetConnection);
+        reader.Bind("ConnectionFile", name => Secret.FromFile(name, input, FindConnectionError), SetConnection);
+        reader.Bind("ConnectionEnv", name => Secret.FromVariable(name, input, FindConnectionError), SetConnection);
+        CheckKey = reader.TryRead("CheckKey", ParseCheckKey, out string? checkKey) ? checkKey : _keys.SampleKey;
         reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
-        if (isOriginValid) ValidateDatabase();
-        if (reader.Find("From") is null) return;
+        if (isOriginValid) ValidateOrigin();
 
         // Set a placeholder loader, so that validation accepts the options that require a loader. ServerGroups later
         // replaces the placeholder with the real loader.
-        options.Loader = (_, _, _) => new(LoadResult.NotFound);
+        if (HasOrigin) options.Loader = (_, _, _) => new(LoadResult.NotFound);
+
+        void SetConnection(Secret connection) => _connection = connection;
     }
 
     public GroupOptions Options { get; }
@@ -66,6 +82,8 @@ internal sealed partial class ConfiguredGroup
     /// set.
     /// </summary>
     public SettingReader Reader { get; }
+
+    public bool HasOrigin { get; }
 
     /// <summary>The URL template if values are loaded over HTTP, or null.</summary>
     public OriginUrlTemplate? Origin { get; private set; }
@@ -79,7 +97,13 @@ internal sealed partial class ConfiguredGroup
     public long MaxValueBytes { get; private set; } = DefaultMaxValueBytes;
 
     /// <summary>The key that is loaded to test the origin.</summary>
-    public string CheckKey { get; private set; } = "0";
+    public string CheckKey { get; }
+
+    /// <summary>The value of <see cref="HttpLoaderOptions.OverridesCacheHeaders"/>, or null if it is not set.</summary>
+    public bool? OverridesCacheHeaders { get; private set; }
+
+    public IEnumerable<Secret> Secrets =>
+        _headers.Select(header => header.Secret).Append(_connection).Append(_authorities).OfType<Secret>();
 
     /// <summary>The maximum number of files and sockets that the group's loads have open at once.</summary>
     public long MaxOpenFiles => (long)Options.MaxConcurrentLoads * this switch
@@ -101,23 +125,65 @@ internal sealed partial class ConfiguredGroup
         MaxValueBytes = Math.Min(MaxValueBytes, plan.WorkingBytes / copies);
     }
 
-    /// <summary>Returns the options for an SQL loader, or null if the origin is not a database.</summary>
-    public SqlLoaderOptions? GetSqlOptions() =>
-        Database is { } kind ? new SqlLoaderOptions(kind, _connection, _query, (int)MaxValueBytes, Options) : null;
+    /// <summary>Creates the origin's loader, with the current texts of the <see cref="Secrets"/>.</summary>
+    public IOriginLoader CreateLoader(OriginLog log, TimeProvider time)
+    {
+        if (Directory is not null) return new FileLoader(Directory, MaxValueBytes, Options.LoadedTimeToLive, time);
+        if (Database is not { } kind) return new HttpLoader(GetHttpOptions(), Options, log, time);
+        return new SqlLoaderOptions(kind, _connection!.Text, _query!, (int)MaxValueBytes, Options).CreateLoader(log);
+    }
 
-    /// <summary>Checks that a query has the parameter <c>@key</c>, and removes a trailing semicolon.</summary>
-    public static Parsed<string> ParseQuery(string text) =>
-        SqlTokens().Matches(text).Any(token => token.Value is "@key")
-            ? Parsed<string>.Valid(text.TrimEnd().TrimEnd(';'))
-            : Invalid("needs @key without quotes, as in SELECT v FROM t WHERE k = @key");
+    /// <summary>Returns the options for the loader of a group whose origin is a web server.</summary>
+    public HttpLoaderOptions GetHttpOptions() => new(Origin!, MaxValueBytes)
+    {
+        Headers = Array.ConvertAll(_headers, header => header.Resolve()),
+        Authorities = _authorities is null ? null : ReadAuthorities(_authorities.Text),
+        OverridesCacheHeaders = OverridesCacheHeaders is true,
+    };
 
-    // A key without a URL is "not found" without a request, which would pass the test of an unreachable origin.
+    private static X509Certificate2Collection ReadAuthorities(string pem)
+    {
+        X509Certificate2Collection authorities = [];
+        authorities.ImportFromPem(pem);
+        return authorities;
+    }
+
+    private static string? FindAuthorityError(string pem)
+    {
+        try
+        {
+            return ReadAuthorities(pem).Count > 0 ? null : "has no certificate in PEM format";
+        }
+        catch (CryptographicException)
+        {
+            return "has a damaged certificate";
+        }
+    }
+
+    private static Parsed<long> ParseMaxValueSize(string text) =>
+        InRange(text, Size, "1B", Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
+
+    private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
+
+    private string? FindConnectionError(string connection) =>
+        Database is { } kind ? SqlLoaderOptions.FindConnectionError(kind, connection) : null;
+
+    // Such a key is "not found" without a request, which would pass the test of an unreachable origin.
     private Parsed<string> ParseCheckKey(string text)
     {
         Parsed<string> key = AnyText(text);
-        return key.IsValid && Origin is { } origin && origin.GetUrl(key.Value) is null
+        if (!key.IsValid) return key;
+        if (_keys.Match(text) is null) return Invalid($"must match the key template, as '{_keys.SampleKey}' does");
+        return Origin is { } origin && origin.GetUrl(text) is null
             ? Invalid("would add '.' or '..' to the path of the URL; choose another key")
             : key;
+    }
+
+    private Parsed<string> ReadKeyTemplate(string text)
+    {
+        KeyTemplate? keys = KeyTemplate.TryParse(text);
+        _keys = keys ?? _keys;
+        return Check(text, keys is not null, text, KeyTemplate.ExpectedFormat);
     }
 
     private Parsed<string> ReadOrigin(string text)
@@ -126,81 +192,71 @@ internal sealed partial class ConfiguredGroup
         switch (parts[0].ToLowerInvariant(), parts.ElementAtOrDefault(1))
         {
             case ("file", { } path):
-                if (!System.IO.Directory.Exists(path))
-                {
-                    return Invalid($"names {parts[0]}:{SecretRedactor.Redact(path)}, a directory that does not exist");
-                }
-
                 Directory = path;
-                break;
+                return System.IO.Directory.Exists(path)
+                    ? Parsed<string>.Valid(text)
+                    : Invalid($"names {parts[0]}:{SecretRedactor.Redact(path)}, a directory that does not exist");
             case ("sqlite", { Length: > 0 } path):
-                Database = DatabaseKind.Sqlite;
-                _connection = path;
-                break;
-            case ("postgres" or "postgresql", null):
-                Database = DatabaseKind.Postgres;
-                break;
-            case ("mysql" or "mariadb", null):
-                Database = DatabaseKind.MySql;
-                break;
+                return ReadDatabase(DatabaseKind.Sqlite, path);
+            case (var name, null) when DatabaseUrl.GetKind(name) is { } kind:
+                Database = kind;
+                return Parsed<string>.Valid(text);
+            case (var scheme, ['/', '/', ..]) when DatabaseUrl.GetKind(scheme) is { } kind:
+                return ReadDatabase(kind, text);
             default:
-                Origin = OriginUrlTemplate.TryParse(text);
-                if (Origin is not null) break;
-
-                // Quote only a URL. Other text may be the value in a connection string's password=VALUE.
-                bool isUrl = text.Contains("://", StringComparison.Ordinal);
-                return Invalid($"takes {OriginForm}" + (isUrl ? $", not '{SecretRedactor.Redact(text)}'" : ""));
+                return ReadUrl(text);
         }
-
-        return Parsed<string>.Valid(text);
     }
 
-    /// <summary>
-    /// Reports errors in the group's database settings, such as a database without a query or a connection string that
-    /// the driver rejects. Does not connect to the database.
-    /// </summary>
-    private void ValidateDatabase()
+    private Parsed<string> ReadDatabase(DatabaseKind kind, string connection)
     {
-        string[] connectionKeys = ["Connection", "ConnectionFile", "ConnectionEnv"];
-        SettingNode[] connections = [.. connectionKeys.Select(Reader.Find).OfType<SettingNode>()];
-        SettingNode? query = Reader.Find("Query");
-        bool isServer = Database is DatabaseKind.Postgres or DatabaseKind.MySql;
-        if (isServer && connections.Length != 1)
+        Database = kind;
+        Parsed<Secret> secret = Secret.FromText(connection, FindConnectionError);
+        _connection = secret.Value;
+        return new(connection, secret.Errors);
+    }
+
+    private Parsed<string> ReadUrl(string text)
+    {
+        // Without a key template, other words in braces are ordinary text, as long as the URL has {key}.
+        Origin = OriginUrlTemplate.TryParse(text, _keys);
+        string? unknown = KeyTemplate.Placeholder().Matches(text)
+            .Select(placeholder => placeholder.Groups["name"].Value)
+            .FirstOrDefault(name => !_keys.Names.Contains(name));
+        if (unknown is not null && (Origin is null || _keys != KeyTemplate.WholeKey))
+        {
+            return Invalid($"has {{{SecretRedactor.Redact(unknown)}}}, but key-template names no such part of the key");
+        }
+
+        if (Origin is not null) return Parsed<string>.Valid(text);
+
+        // Quote only a URL. Other text may be the value in a connection string's password=VALUE.
+        bool isUrl = text.Contains("://", StringComparison.Ordinal);
+        return Invalid($"takes {OriginForm}" + (isUrl ? $", not '{SecretRedactor.Redact(text)}'" : ""));
+    }
+
+    /// <summary>Reports the settings that the kind of origin lacks, or does not use. Does not connect to it.</summary>
+    private void ValidateOrigin()
+    {
+        bool isUrl = Reader.Find("From")?.Value?.Contains("://", StringComparison.Ordinal) is true;
+        bool needsConnection = !isUrl && Database is DatabaseKind.Postgres or DatabaseKind.MySql;
+        SettingNode[] connections = [.. ConnectionKeys.Select(Reader.Find).OfType<SettingNode>()];
+        if (needsConnection && connections.Length != 1)
         {
             Reader.Reject(Reader.Section, "needs exactly one of connection, connection-file and connection-env");
         }
 
-        if (!isServer && connections.Length > 0) Reader.Reject(connections[0], "needs from=postgres or mysql");
-        if (Database is null && query is not null) Reader.Reject(query, "needs a database as the origin");
-        if (Database is not null && query is null) Reader.Reject(Reader.Section, "needs a query");
-        if (_connection.Length > 0 && GetSqlOptions()?.Validate() is { } error) Reader.Reject(Reader.Section, error);
+        if (!needsConnection && connections.Length > 0) Reader.Reject(connections[0], "needs from=postgres or mysql");
+        if (Database is not null && Reader.Find("Query") is null) Reader.Reject(Reader.Section, "needs a query");
+        RejectUnless(Database is not null, "Query", "a database");
+        RejectUnless(Database is not null || Origin is not null, "KeyTemplate", "a web server or a database");
+        RejectUnless(Origin is not null, "Headers", "a web server");
+        RejectUnless(Origin is not null || OverridesCacheHeaders is not true, "OverrideCacheHeaders", "a web server");
+        RejectUnless(Origin is { UsesTls: true }, "CaFile", "an https:// URL");
+
+        void RejectUnless(bool isUsed, string key, string origin)
+        {
+            if (!isUsed && Reader.Find(key) is { } node) Reader.Reject(node, $"needs {origin} as the origin");
+        }
     }
-
-    private static Parsed<string> ParseConnection(string text) =>
-        string.IsNullOrWhiteSpace(text) ? Invalid("is empty") : Parsed<string>.Valid(text.Trim());
-
-    private static Parsed<string> ReadConnectionFile(string path)
-    {
-        Parsed<string> file = SmallFile.Decode(SmallFile.Read(path));
-        return file.IsValid
-            ? ParseConnection(file.Value)
-            : Invalid($"names '{SecretRedactor.Redact(path)}', which {file.Errors[0]}");
-    }
-
-    private static Parsed<string> ReadConnectionVariable(string name) =>
-        Environment.GetEnvironmentVariable(name) is { } text
-            ? ParseConnection(text)
-            : Invalid($"names '{SecretRedactor.Redact(name)}', which is not in the environment");
-
-    private static Parsed<long> ParseMaxValueSize(string text) =>
-        InRange(text, Size, "1B", Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
-
-    private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
-
-    /// <summary>
-    /// Matches the <c>@key</c> parameter in an SQL query. Also matches whole string literals and comments, so that an
-    /// <c>@key</c> inside one of them is not matched on its own.
-    /// </summary>
-    [GeneratedRegex("""'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/|@key\b""", RegexOptions.Singleline, 1000)]
-    private static partial Regex SqlTokens();
 }

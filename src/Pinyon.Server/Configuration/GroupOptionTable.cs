@@ -9,14 +9,24 @@ internal static class GroupOptionTable
     public static IReadOnlyList<(string Key, string? Default, string Description)> All { get; } =
     [
         ("From", null, "The origin of missing keys: `http(s)://HOST/PATH/{key}`, `file:DIRECTORY`, `sqlite:FILE`, "
-            + "`postgres`, `mysql` or `mariadb`."),
-        ("Query", null, "For a database origin: a `SELECT` of one column and at most one row, with `@key` for the "
-            + "key."),
-        ("Connection", null, "The connection string of the origin's database server. Not allowed in the list form of "
-            + "`--groups`."),
-        ("ConnectionFile", null, "A file that contains the database connection string. It is read at startup."),
-        ("ConnectionEnv", null, "The name of an environment variable that contains the database connection string."),
-        ("CheckKey", "0", "The key that is loaded to test the origin. It need not exist."),
+            + "`postgres`, `mysql` or `mariadb`. In a URL, `{+key}` keeps the key's slashes."),
+        ("KeyTemplate", null, "Names the parts of a key, as in `{id}/{w}x{h}`, which the origin's URL or query then "
+            + "uses instead of `key`. Only a part such as `{+path}` may have slashes. Other keys are not found."),
+        ("Headers", null, "The names and values of the headers that are sent to a web origin, or one `NAME: VALUE`. A "
+            + "value may contain `{file:PATH}`, which is reloaded when it changes, or `{env:NAME}`."),
+        ("CaFile", null, "A PEM file with the CAs that are trusted for an `https://` origin, instead of the system's. "
+            + "It is reloaded when it changes."),
+        ("OverrideCacheHeaders", "off", "Whether the group's lifetimes win over a web origin's caching headers, such "
+            + "as `max-age=0`. `private` and `no-store` always apply."),
+        ("Query", null, "For a database origin: a `SELECT` of at most one row, with `@key` for the key. Its columns "
+            + "are the value and, optionally, `tags`."),
+        ("Connection", null, "The connection string or URL of the origin's database server. Not allowed in the list "
+            + "form of `--groups`."),
+        ("ConnectionFile", null, "A file with the database's connection string or URL. It is reloaded when it "
+            + "changes."),
+        ("ConnectionEnv", null, "The name of an environment variable with the database's connection string or URL."),
+        ("CheckKey", "0", "The key that is loaded to test the origin. It need not exist. With a key template, the "
+            + "default has 0 for each part."),
         ("MaxValueSize", "16MB", "The maximum size of a loaded value, up to 64MB. Lower in a small container."),
         .. GroupSettings.Configurable.Select(Describe),
     ];

@@ -103,7 +103,7 @@ internal sealed class ServerOptionsReader
         {
             ApplyGroupDefaults(group);
             group.UseHashTags = DatabaseNames.IsNumbered(group.Name);
-            _groups.Add(new ConfiguredGroup(reader, group));
+            _groups.Add(new ConfiguredGroup(reader, group, _input));
         });
         AddBuiltInGroups();
         _settings.RejectMisspelledGroups(

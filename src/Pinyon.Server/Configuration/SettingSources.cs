@@ -230,6 +230,8 @@ internal sealed class SettingSources
         _errors.AddRange(root.Errors.Select(error => $"{subject} {error}."));
         if (!root.IsValid) return;
 
+        // Editors use this key to find the file's JSON schema.
+        root.Value.Children.RemoveAll(node => node.Key is "$schema");
         ExpandKeyPaths(root.Value);
         foreach (SettingNode source in section is [var key] ? root.Value.FindAll(key) : [root.Value])
         {

@@ -68,7 +68,8 @@ internal sealed partial class GrpcErrorMapper(ILogger<GrpcErrorMapper> logger)
                 return failure;
             case CacheException cacheFailure:
                 Log(cacheFailure);
-                return new ApiException(ApiError.From(cacheFailure.Failure));
+                var error = ApiError.From(cacheFailure.Failure);
+                return new ApiException(error, error.Explain(cacheFailure));
             case BadHttpRequestException rejection:
                 return new ApiException(ApiError.FromStatus(rejection.StatusCode), rejection.Message);
             case IOException:

@@ -11,6 +11,7 @@ namespace Pinyon.Server.Loaders;
 /// <param name="groupLifetime">How long the group caches a loaded value, or null for no limit.</param>
 /// <param name="time">The clock with which the age of a file is computed.</param>
 internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? groupLifetime, TimeProvider time)
+    : IOriginLoader
 {
     // Nothing in a file shows that its writer has finished, so the time since the last write decides:
     //
@@ -37,6 +38,15 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     private static readonly TimeSpan UnknownAgeLifetime = TimeSpan.FromSeconds(1);
 
     private readonly string _directory = Path.GetFullPath(directory);
+
+    public string Name => $"file:{directory}";
+
+    public string Identity => $"file:{Path.TrimEndingDirectorySeparator(_directory)}";
+
+    public void Dispose()
+    {
+        // There is nothing to dispose, because each load opens and closes its own file.
+    }
 
     // Reads the key's file synchronously, on purpose. This method runs on a dedicated loader thread, so a slow disk
     // blocks only that thread, and the read keeps counting towards the group's limit on concurrent loads. On Linux, an

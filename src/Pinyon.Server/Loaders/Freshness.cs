@@ -6,10 +6,15 @@ namespace Pinyon.Server.Loaders;
 /// The remaining freshness lifetime, which is negative if it ended before the response arrived. Null uses the group's.
 /// </param>
 /// <param name="StaleIfError">The stale-if-error period. Null uses the group's.</param>
-internal sealed record Freshness(bool IsPrivate, TimeSpan? Lifetime, TimeSpan? StaleIfError)
+/// <param name="StaleWhileRevalidate">How long the expired value may be served while it is reloaded.</param>
+internal sealed record Freshness(
+    bool IsPrivate, TimeSpan? Lifetime, TimeSpan? StaleIfError, TimeSpan StaleWhileRevalidate = default)
 {
     /// <summary>The freshness of a response without caching headers.</summary>
     public static Freshness Unspecified { get; } = new(IsPrivate: false, Lifetime: null, StaleIfError: null);
+
+    /// <summary>Whether the value has expired on arrival, so that the next read waits for the origin again.</summary>
+    public bool IsUnusableOnArrival => !IsPrivate && Lifetime + StaleWhileRevalidate <= TimeSpan.Zero;
 
     /// <summary>Returns the strictest combination of this freshness and another one.</summary>
     /// <param name="other">The freshness of another response on the way to the same value.</param>
@@ -18,19 +23,23 @@ internal sealed record Freshness(bool IsPrivate, TimeSpan? Lifetime, TimeSpan? S
     public Freshness Restrict(Freshness other, TimeSpan? groupLifetime, TimeSpan groupStaleIfError) => new(
         IsPrivate || other.IsPrivate,
         GetShorter(Lifetime, other.Lifetime, groupLifetime ?? TimeSpan.MaxValue),
-        GetShorter(StaleIfError, other.StaleIfError, groupStaleIfError));
+        GetShorter(StaleIfError, other.StaleIfError, groupStaleIfError),
+        StaleWhileRevalidate < other.StaleWhileRevalidate ? StaleWhileRevalidate : other.StaleWhileRevalidate);
 
     /// <summary>Returns <paramref name="result"/> with the caching options of this freshness.</summary>
     public LoadResult ApplyTo(LoadResult result)
     {
         if (IsPrivate) return result with { IsCacheable = false, IsPrivate = true };
 
+        // A response that is stale on arrival has already used a part of its periods for stale values.
         bool isFresh = Lifetime is null || Lifetime > TimeSpan.Zero;
-        if (isFresh) return result with { TimeToLive = Lifetime, StaleIfError = StaleIfError };
-
-        // The response is stale on arrival, and has already used a part of its stale-if-error period.
-        TimeSpan? staleIfError = StaleIfError + Lifetime;
-        result = result with { StaleIfError = staleIfError < TimeSpan.Zero ? TimeSpan.Zero : staleIfError };
+        TimeSpan overdue = isFresh ? TimeSpan.Zero : -Lifetime.GetValueOrDefault();
+        result = result with
+        {
+            StaleIfError = StaleIfError < overdue ? TimeSpan.Zero : StaleIfError - overdue,
+            StaleWhileRevalidate = StaleWhileRevalidate > overdue ? StaleWhileRevalidate - overdue : null,
+        };
+        if (isFresh) return result with { TimeToLive = Lifetime };
         return result.IsUsefulWhenExpired
             ? result with { TimeToLive = TimeSpan.Zero }
             : result with { IsCacheable = false };

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net.Http.Headers;
+using HeaderUtilities = Microsoft.Net.Http.Headers.HeaderUtilities;
 
 namespace Pinyon.Server.Loaders;
 
@@ -30,9 +31,6 @@ internal static class FreshnessCalculator
 
     private static readonly string[] RevalidationDirectives = ["must-revalidate", "proxy-revalidate", "no-cache"];
 
-    private static readonly string[] DateFormats =
-        ["r", "dddd, dd-MMM-yy HH:mm:ss 'GMT'", "ddd MMM d HH:mm:ss yyyy"];
-
     /// <summary>Returns the freshness that the headers of a response specify.</summary>
     /// <param name="response">The origin's response.</param>
     /// <param name="received">The time at which the response arrived.</param>
@@ -44,7 +42,7 @@ internal static class FreshnessCalculator
             GetRawValues(response.Headers, "Vary").Any(text => text.Split(',').Any(name => name.Trim() == "*"));
         bool isPrivate = varies || PrivateDirectives.Any(control.Contains);
         TimeSpan? lifetime = GetRemainingLifetime(response, control, received, delay);
-        return new Freshness(isPrivate, lifetime, GetStaleIfError(control));
+        return new Freshness(isPrivate, lifetime, GetStaleIfError(control), GetStaleWhileRevalidate(control));
     }
 
     // Returns null if the group's setting applies. s-maxage implies proxy-revalidate (section 5.2.2.10), but an origin
@@ -56,12 +54,15 @@ internal static class FreshnessCalculator
         return control.Contains("s-maxage") ? TimeSpan.Zero : null;
     }
 
+    private static TimeSpan GetStaleWhileRevalidate(CacheControlDirectives control) =>
+        RevalidationDirectives.Any(control.Contains) ? TimeSpan.Zero : ParseSeconds(control["stale-while-revalidate"]);
+
     // Returns the freshness lifetime minus the response's age, or null if the headers specify no lifetime.
     private static TimeSpan? GetRemainingLifetime(
         HttpResponseMessage response, CacheControlDirectives control, DateTimeOffset received, TimeSpan delay)
     {
         DateTimeOffset date = GetRawValues(response.Headers, "Date") is [{ } text]
-            ? ParseDate(text) ?? received
+            ? ParseDate(text, received) ?? received
             : received;
         TimeSpan? lifetime = GetLifetime(response, control, date);
         if (lifetime is null) return null;
@@ -92,20 +93,22 @@ internal static class FreshnessCalculator
             : TimeSpan.Zero;
 
     private static TimeSpan GetLifetimeFromExpires(string[] expires, DateTimeOffset date) =>
-        expires is [{ } text] && ParseDate(text) is { } end ? end - date : TimeSpan.Zero;
+        expires is [{ } text] && ParseDate(text, date) is { } end ? end - date : TimeSpan.Zero;
 
     // Parses the Age header. Only its first value is used, and a malformed value counts as zero (RFC 9111, section
     // 5.1).
     private static TimeSpan ParseAge(string[] values) =>
         values.Length == 0 ? TimeSpan.Zero : ParseSeconds([values[0].Split(',')[0].Trim()]);
 
-    private static DateTimeOffset? ParseDate(string text) =>
-        DateTimeOffset.TryParseExact(
-            text.Trim(),
-            DateFormats,
-            CultureInfo.InvariantCulture,
-            DateTimeStyles.AssumeUniversal | DateTimeStyles.AllowInnerWhite,
-            out DateTimeOffset date)
-            ? date
-            : null;
+    private static DateTimeOffset? ParseDate(string text, DateTimeOffset now)
+    {
+        if (HeaderUtilities.TryParseDate(text, out DateTimeOffset date)) return date;
+
+        // The platform ends the two-digit years at 2049, but RFC 9110 (section 5.6.7) ends them 50 years from now.
+        var format = new DateTimeFormatInfo { Calendar = new GregorianCalendar() };
+        format.Calendar.TwoDigitYearMax = Math.Clamp(now.Year + 50, 99, DateTime.MaxValue.Year);
+        const string Rfc850 = "dddd, dd-MMM-yy HH:mm:ss 'GMT'";
+        bool isValid = DateTimeOffset.TryParseExact(text, Rfc850, format, DateTimeStyles.AssumeUniversal, out date);
+        return isValid ? date : null;
+    }
 }

@@ -1,6 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.WebUtilities;
+using Pinyon.Server.Rest.Contracts;
 using Pinyon.Values;
 
 namespace Pinyon.Server.Loaders;
@@ -8,15 +10,17 @@ namespace Pinyon.Server.Loaders;
 /// <summary>
 /// Loads values from an HTTP origin, and takes each value's time to live from the response's caching headers.
 /// </summary>
-internal sealed class HttpLoader : IDisposable
+internal sealed class HttpLoader : IOriginLoader
 {
     // The origin's status code determines the result of a load:
     //
-    //   200             the body is the value, cached with its content type for the response's freshness lifetime
-    //   304             the cached value, whose validator the request carried, gets a new freshness lifetime
+    //   200, 204        the body is the value, cached with its content type and tags for its freshness lifetime
+    //   304             the cached value gets a new freshness lifetime; if the response describes another value, the
+    //                   request is repeated without conditions
     //   404, 410        not found, cached for the response's freshness lifetime
     //   a redirect      followed only if it stays at the scheme, host and port of the URL template
-    //   other 4xx       the load fails, and the cached value is removed, except after 408 and 429
+    //   other 4xx       the load fails, and the cached value is removed, except after 408 and 429, and after 401 if
+    //                   the request had credentials, which may just be in the middle of their renewal
     //   anything else   the load fails, and the error message contains the status
     //
     // An error that a proxy marks as its own says nothing about the key, so the load just fails, whatever the status.
@@ -34,26 +38,34 @@ internal sealed class HttpLoader : IDisposable
     /// </summary>
     private const int GrowthFactor = 8;
 
+    /// <summary>The number of consecutive values that must be expired on arrival before that is reported.</summary>
+    private const int MinExpiredInARow = 2;
+
     private static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
 
     private readonly HttpClient _client;
     private readonly OriginUrlTemplate _origin;
-    private readonly long _maxBytes;
+    private readonly HttpLoaderOptions _options;
     private readonly GroupOptions _group;
+    private readonly OriginLog _log;
+    private readonly RetryPauseTable _pauses;
     private readonly TimeProvider _time;
+    private int _expiredInARow;
 
     /// <summary>Creates a loader with its own pool of HTTP connections.</summary>
-    /// <param name="origin">The URL template that maps a key to the URL of its value.</param>
-    /// <param name="maxBytes">The maximum size of a response body in bytes, after decompression.</param>
+    /// <param name="options">The origin, and how to reach it.</param>
     /// <param name="group">The group, whose options limit the connections and apply where headers are missing.</param>
+    /// <param name="log">Receives hints about the origin's responses.</param>
     /// <param name="time">The clock that is used to compute the age of responses.</param>
-    public HttpLoader(OriginUrlTemplate origin, long maxBytes, GroupOptions group, TimeProvider time)
+    public HttpLoader(HttpLoaderOptions options, GroupOptions group, OriginLog log, TimeProvider time)
     {
+        _options = options;
+        _origin = options.Url;
         _group = group;
+        _log = log;
         _time = time;
-        _origin = origin;
-        _maxBytes = maxBytes;
+        _pauses = new RetryPauseTable(time);
         var handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
@@ -63,13 +75,40 @@ internal sealed class HttpLoader : IDisposable
             // Reconnect periodically, so that DNS changes of the origin take effect.
             PooledConnectionLifetime = ConnectionLifetime,
             UseCookies = false,
+            UseProxy = options.AllowsProxy,
         };
+        if (options.Authorities is { } authorities)
+        {
+            handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
+            {
+                TrustMode = X509ChainTrustMode.CustomRootTrust,
+                RevocationMode = X509RevocationMode.NoCheck,
+            };
+            handler.SslOptions.CertificateChainPolicy.CustomTrustStore.AddRange(authorities);
+        }
+
         // Turn off the HttpClient's own timeout. The cache group's load timeout already cancels a slow request through
         // its cancellation token.
         _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         _client.DefaultRequestHeaders.UserAgent.ParseAdd("pinyon");
         _client.DefaultRequestHeaders.AcceptEncoding.ParseAdd(ContentDecoder.AcceptedEncodings);
+        foreach (OriginHeader header in options.Headers)
+        {
+            _client.DefaultRequestHeaders.Remove(header.Name);
+            _client.DefaultRequestHeaders.TryAddWithoutValidation(header.Name, header.Value);
+        }
     }
+
+    public string Name => _origin.Server;
+
+    public string Identity => string.Join('\n', _options.Headers
+        .Where(header => !header.IsCredential)
+        .Select(header => $"{header.Name.ToLowerInvariant()}: {header.Value}")
+        .Order(StringComparer.Ordinal)
+        .Prepend(_origin.Identity));
+
+    /// <summary>Whether the origin's headers have made the latest values expire on arrival.</summary>
+    public bool AreValuesExpiredOnArrival => Volatile.Read(ref _expiredInARow) >= MinExpiredInARow;
 
     public void Dispose() => _client.Dispose();
 
@@ -81,9 +120,10 @@ internal sealed class HttpLoader : IDisposable
             return LoadResult.NotFound;
         }
 
+        if (_pauses.Find(key) is { } failure) return failure;
         try
         {
-            return await FetchAsync(address, context.Validator, cancellationToken);
+            return await FetchAsync(key, address, context.Validator, cancellationToken);
         }
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
             || exception.InnerException is SocketException { SocketErrorCode: SocketError.TryAgain })
@@ -95,6 +135,11 @@ internal sealed class HttpLoader : IDisposable
         {
             // Omit the exception's message. It quotes the response or the proxy's URL, which can contain credentials.
             return RequestFailed(address, $"{exception.HttpRequestError}.");
+        }
+        catch (HttpRequestException exception)
+            when (exception.HttpRequestError is HttpRequestError.SecureConnectionError)
+        {
+            return LoadResult.Failed(DescribeTlsError(exception));
         }
         catch (HttpRequestException exception)
         {
@@ -115,26 +160,32 @@ internal sealed class HttpLoader : IDisposable
     }
 
     /// <summary>Requests a URL, and follows redirects within the origin.</summary>
-    private async Task<LoadResult> FetchAsync(Uri address, string? validator, CancellationToken cancellationToken)
+    private async Task<LoadResult> FetchAsync(
+        CacheKey key, Uri address, string? validator, CancellationToken cancellationToken)
     {
         long requestTimestamp = _time.GetTimestamp();
         List<Freshness> hops = [];
+        List<string> tags = [];
         for (int redirects = 0; redirects <= MaxRedirects; redirects++)
         {
-            using var request = new HttpRequestMessage(HttpMethod.Get, address);
-            HttpValidator.AddConditions(request, validator);
-            using HttpResponseMessage response = await _client.SendAsync(
-                request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+            using HttpResponseMessage response = await SendAsync(address, validator, cancellationToken);
             DateTimeOffset received = _time.GetUtcNow();
             TimeSpan delay = _time.GetElapsedTime(requestTimestamp);
+            tags.AddRange(OriginTags.FromHeaders(response.Headers));
             if (GetRedirectTarget(address, response) is not { } target)
             {
                 LoadResult result = await ReadResultAsync(response, validator, cancellationToken);
+                if (result.IsFailure) return _pauses.Record(key, response, result);
+                if (result.Status is LoadStatus.NotFound && _origin.FindPartWithEncodedSlash(key) is { } part)
+                {
+                    _log.WarnOnceAboutSlash(part);
+                }
 
                 // A validator belongs to one URL, and the next load may be redirected to another one.
-                if (redirects == 0) result = result with { Validator = HttpValidator.Create(response, received) };
+                string? confirmed = result.Status is LoadStatus.NotModified ? validator : null;
+                string? next = redirects == 0 ? HttpValidator.Create(response, received, confirmed) : null;
                 hops.Add(FreshnessCalculator.Calculate(response, received, delay));
-                return ApplyStrictest(hops, result);
+                return OriginTags.Apply(ApplyStrictest(hops, result with { Validator = next }), tags, _log);
             }
 
             if (!_origin.IsSameOrigin(target))
@@ -155,10 +206,39 @@ internal sealed class HttpLoader : IDisposable
         return LoadResult.Failed($"The origin redirected more than {MaxRedirects} times.");
     }
 
+    /// <summary>Sends a request. A 304 response that it returns confirms <paramref name="validator"/>.</summary>
+    private async Task<HttpResponseMessage> SendAsync(
+        Uri address, string? validator, CancellationToken cancellationToken)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Get, address);
+        HttpValidator.AddConditions(request, validator);
+        HttpResponseMessage response =
+            await _client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+        if (validator is null || response.StatusCode is not HttpStatusCode.NotModified) return response;
+        if (HttpValidator.IsConfirmedBy(response, validator)) return response;
+
+        response.Dispose();
+        response = await SendAsync(address, validator: null, cancellationToken);
+        if (response.StatusCode is not HttpStatusCode.NotModified) return response;
+
+        response.Dispose();
+        throw new HttpRequestException("it responded with 304 Not Modified to a request without conditions.");
+    }
+
     private LoadResult ApplyStrictest(List<Freshness> hops, LoadResult result)
     {
-        TimeSpan? lifetime = result.Status is LoadStatus.NotFound ? _group.NotFoundTimeToLive : _group.LoadedTimeToLive;
-        return hops.Aggregate((first, second) => first.Restrict(second, lifetime, _group.StaleIfError)).ApplyTo(result);
+        bool isMissing = result.Status is LoadStatus.NotFound;
+        TimeSpan? lifetime = isMissing ? _group.NotFoundTimeToLive : _group.LoadedTimeToLive;
+        Freshness freshness = hops.Aggregate((first, second) => first.Restrict(second, lifetime, _group.StaleIfError));
+        if (_options.OverridesCacheHeaders) freshness = Freshness.Unspecified with { IsPrivate = freshness.IsPrivate };
+        if (!isMissing)
+        {
+            // Concurrent loads may lose an increment, which only delays the report.
+            int count = Math.Min(Volatile.Read(ref _expiredInARow) + 1, MinExpiredInARow);
+            Volatile.Write(ref _expiredInARow, freshness.IsUnusableOnArrival ? count : 0);
+        }
+
+        return freshness.ApplyTo(result);
     }
 
     /// <summary>Returns the absolute URL to which a response redirects, or null if it is no valid redirect.</summary>
@@ -184,10 +264,12 @@ internal sealed class HttpLoader : IDisposable
         return status switch
         {
             200 => await ReadBodyAsync(response, cancellationToken),
+            204 => LoadResult.Found(ReadOnlyMemory<byte>.Empty),
             _ when IsProxyError(response) => LoadResult.Failed(
                 $"A proxy responded with {status} instead of the origin. "
                 + "To reach the origin directly, add its host to no_proxy."),
             404 or 410 => LoadResult.NotFound,
+            401 when _options.HasCredentials => LoadResult.Failed($"{Describe(status)} Check the group's credentials."),
             >= 400 and < 500 and not (408 or 429) => LoadResult.Refused(Describe(status)),
             _ => LoadResult.Failed(Describe(status)),
         };
@@ -204,15 +286,24 @@ internal sealed class HttpLoader : IDisposable
     }
 
     // Uses the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
-    private static string Describe(int status) =>
-        $"The origin responded with {status} {ReasonPhrases.GetReasonPhrase(status)}.";
+    private static string Describe(int status) => OriginErrors.Describe(status, ReasonPhrases.GetReasonPhrase(status));
+
+    // The outer exception only refers to its inner one, which names the check that the certificate has failed.
+    private static string DescribeTlsError(HttpRequestException exception)
+    {
+        string cause = exception.GetBaseException().Message.TrimEnd('.');
+        bool isUntrusted = cause.Contains(nameof(X509ChainStatusFlags.UntrustedRoot), StringComparison.Ordinal)
+            || cause.Contains(nameof(X509ChainStatusFlags.PartialChain), StringComparison.Ordinal);
+        string hint = isUntrusted ? " Set ca-file to the certificate of the CA that has issued it." : "";
+        return $"TLS with the origin failed: {cause}.{hint}";
+    }
 
     private async Task<LoadResult> ReadBodyAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
         // The length of a compressed body says nothing about the length of the value.
         bool isEncoded = response.Content.Headers.ContentEncoding.Count > 0;
         long? knownLength = isEncoded ? null : response.Content.Headers.ContentLength;
-        if (knownLength > _maxBytes)
+        if (knownLength > _options.MaxBytes)
         {
             return TooLarge();
         }
@@ -226,10 +317,10 @@ internal sealed class HttpLoader : IDisposable
         for (int read; (read = await body.ReadAsync(buffer.AsMemory(length), cancellationToken)) > 0;)
         {
             length += read;
-            if (length > _maxBytes) return TooLarge();
+            if (length > _options.MaxBytes) return TooLarge();
             if (length < buffer.Length) continue;
 
-            int size = (int)Math.Min((long)GrowthFactor * length, _maxBytes + 1);
+            int size = (int)Math.Min((long)GrowthFactor * length, _options.MaxBytes + 1);
             byte[] larger = await LoadBufferAllocator.AllocateAsync(size, cancellationToken);
             buffer.CopyTo(larger, 0);
             buffer = larger;
@@ -243,9 +334,10 @@ internal sealed class HttpLoader : IDisposable
         };
     }
 
-    private static LoadResult RequestFailed(Uri address, string reason)
+    private LoadResult RequestFailed(Uri address, string reason)
     {
-        Uri? proxy = HttpClient.DefaultProxy.IsBypassed(address) ? null : HttpClient.DefaultProxy.GetProxy(address);
+        bool isDirect = !_options.AllowsProxy || HttpClient.DefaultProxy.IsBypassed(address);
+        Uri? proxy = isDirect ? null : HttpClient.DefaultProxy.GetProxy(address);
         if (proxy is null) return LoadResult.Failed($"The request to the origin failed: {reason}");
 
         // Name only the proxy's host and port, because its URL can contain credentials.
@@ -253,5 +345,6 @@ internal sealed class HttpLoader : IDisposable
             + "To reach the origin directly, add its host to no_proxy.");
     }
 
-    private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");
+    private LoadResult TooLarge() =>
+        LoadResult.Failed($"The origin's response has more than {_options.MaxBytes} bytes (max-value-size).");
 }

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Server.Loaders;
 using Pinyon.TestKit.Processes;
@@ -121,6 +122,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData("Cache-Control: max-age=60\nDate: Sun, 01 Mar 2026 11:59:30 GMT\nAge: 50", 10)]
     [InlineData("Expires: Sun, 01 Mar 2026 12:01:00 GMT", 60)]
     [InlineData("Expires: Sunday, 01-Mar-26 12:01:00 GMT", 60)]
+    [InlineData("Expires: Tuesday, 01-Mar-50 12:00:00 GMT", 8_766 * 86_400)]
     [InlineData("Expires: Sun Mar  1 12:01:00 2026", 60)]
     [InlineData("Expires: Sun, 01 Mar 2026 12:01:00 GMT\nDate: Sun, 01 Mar 2026 11:59:00 GMT", 60)]
     [InlineData("Expires: Sun, 01 Mar 2026 12:01:00 GMT\nCache-Control: max-age=5", 5)]
@@ -170,7 +172,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
     [Theory]
     [InlineData(500, "The origin responded with 500 Internal Server Error.")]
-    [InlineData(204, "The origin responded with 204 No Content.")]
+    [InlineData(206, "The origin responded with 206 Partial Content.")]
     [InlineData(401, "The origin responded with 401 Unauthorized.")]
     public async Task An_unexpected_HTTP_status_fails_the_load_and_appears_in_the_message(int status, string message)
     {
@@ -251,7 +253,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
         LoadResult result = await LoadAsync("k");
 
         result.Status.ShouldBe(LoadStatus.Failed);
-        result.Message.ShouldBe("The origin's response has more than 100 bytes.");
+        result.Message.ShouldBe("The origin's response has more than 100 bytes (max-value-size).");
     }
 
     [Fact]
@@ -265,7 +267,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
             }
         };
 
-        (await LoadAsync("k")).Message.ShouldBe("The origin's response has more than 100 bytes.");
+        (await LoadAsync("k")).Message.ShouldBe("The origin's response has more than 100 bytes (max-value-size).");
     }
 
     [Theory]
@@ -351,9 +353,9 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
     private async Task<LoadResult> LoadAsync(CacheKey key, string? host = null, CancellationToken? token = null)
     {
-        using var loader = new HttpLoader(
-            OriginUrlTemplate.TryParse((host ?? _origin.Urls.Single()) + "/x/{key}")!, MaxBytes,
-            new GroupOptions { Name = "x", MaxConcurrentLoads = 4 }, _time);
+        var url = OriginUrlTemplate.TryParse((host ?? _origin.Urls.Single()) + "/x/{key}")!;
+        var group = new GroupOptions { Name = "x", MaxConcurrentLoads = 4 };
+        using var loader = new HttpLoader(new(url, MaxBytes), group, new OriginLog("x", NullLogger.Instance), _time);
         var context = new LoadContext("x", isRefresh: false);
         return await loader.LoadAsync(key, context, token ?? TestContext.Current.CancellationToken);
     }

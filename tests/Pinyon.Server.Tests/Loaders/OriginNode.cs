@@ -8,21 +8,30 @@ namespace Pinyon.Server.Tests.Loaders;
 /// <summary>A node in virtual time with one group, whose origin and options are given as in <c>--groups</c>.</summary>
 internal sealed class OriginNode : IAsyncDisposable
 {
-    private readonly ServerGroups _groups;
     private readonly PinyonNode _node;
 
     public OriginNode(string origin, FakeTimeProvider time)
+        : this(new TestMachine(), $"g={origin}", time)
     {
-        using var machine = new TestMachine();
-        _groups = new ServerGroups(machine.OptionsOf("--groups", $"g={origin}"), time);
+    }
+
+    /// <summary>Starts a node with the value of <c>--groups</c>, which must have the group g.</summary>
+    public OriginNode(TestMachine machine, string groups, FakeTimeProvider time)
+    {
+        Groups = new ServerGroups(machine.OptionsOf("--groups", groups), time, new FakeLogger<ServerGroups>(Log));
         _node = new PinyonNode(new PinyonNodeOptions
         {
             Name = "node1",
             MemoryBytes = 16 << 20,
-            Groups = [.. _groups.All],
+            Groups = [.. Groups.All],
             TimeProvider = time,
         });
     }
+
+    public ServerGroups Groups { get; }
+
+    /// <summary>The messages of the origins, without those of the node.</summary>
+    public FakeLogCollector Log { get; } = new();
 
     public CacheGroup Group => _node.GetGroup("g");
 
@@ -52,6 +61,6 @@ internal sealed class OriginNode : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _node.DisposeAsync();
-        _groups.Dispose();
+        Groups.Dispose();
     }
 }

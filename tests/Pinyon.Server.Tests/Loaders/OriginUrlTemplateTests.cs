@@ -14,6 +14,15 @@ public sealed class OriginUrlTemplateTests
         OriginUrlTemplate.TryParse("http://h:1/x/{key}.json")!.GetUrl(key)!.OriginalString.ShouldBe(address);
 
     [Theory]
+    [InlineData("http://h/{+key}", "cats/tom ?#%2e.jpg", "http://h/cats/tom%20%3F%23%252e.jpg")]
+    [InlineData("http://h/{+key}", "/evil/a", null)]
+    [InlineData("http://h/{key}/{+key}", "a/b", "http://h/a%2Fb/a/b")]
+    [InlineData("http://h/a/../{key}?q={other}", "7", "http://h/a/../7?q=%7Bother%7D")]
+    public void Only_the_plus_sign_keeps_slashes_and_the_rest_of_a_template_stays_as_written(
+        string template, string key, string? address) =>
+        (OriginUrlTemplate.TryParse(template)!.GetUrl(key)?.OriginalString).ShouldBe(address);
+
+    [Theory]
     [InlineData("http://zürich.example:81/ü/{key}", "http://xn--zrich-kva.example:81/%C3%BC/7")]
     [InlineData("https://[::1]/{key}", "https://[::1]/7")]
     public void The_URL_of_any_host_is_ASCII_and_belongs_to_the_origin(string text, string address)
@@ -37,6 +46,10 @@ public sealed class OriginUrlTemplateTests
     [InlineData("{key}", "..\\y")]
     [InlineData("{key}", "..;/y")]
     [InlineData("{key}", "%2e%2e%2fy")]
+    [InlineData("{key}", "%25252e%25252e")]
+    [InlineData("{key}", "..?")]
+    [InlineData("{+key}", "a/../../y")]
+    [InlineData("{+key}", "a/%2E%2e/y")]
     public void A_key_that_would_cause_path_traversal_yields_no_URL(string template, string key) =>
         OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key).ShouldBeNull();
 
@@ -63,7 +76,6 @@ public sealed class OriginUrlTemplateTests
     [InlineData("http://{key}@h/")]
     [InlineData("{key}://h/")]
     [InlineData("http://h?{key}")]
-    [InlineData("http://h/{key}/{key}")]
     [InlineData("http://user:word@h/{key}")]
     [InlineData("http://h/#{key}")]
     [InlineData("file:///etc/{key}")]

@@ -3,16 +3,19 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Data.Sqlite;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using MySqlConnector;
-using Pinyon.Server.Configuration;
+using Npgsql;
+using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
+using Pinyon.Server.Tests.Configuration;
 using Pinyon.TestKit.Processes;
 using Pinyon.Values;
 
 namespace Pinyon.Server.Tests.Loaders;
 
-/// <summary>Runs the same tests against real SQLite, PostgreSQL and MariaDB databases.</summary>
+/// <summary>Runs the same tests against real SQLite, PostgreSQL, MariaDB and MySQL databases.</summary>
 [Trait("Tier", "integration")]
 public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassFixture<SqlLoaderTests.Databases>
 {
@@ -288,7 +291,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("SELECT 1 /* @key */ -- @key", false)]
     [InlineData("SELECT v FROM t WHERE k = 'it''s'||@key||'x'", true)]
     public void A_key_placeholder_in_quotes_or_comments_does_not_count_as_a_parameter(string query, bool isGood) =>
-        ConfiguredGroup.ParseQuery(query).IsValid.ShouldBe(isGood);
+        SqlQuery.Parse(query, KeyTemplate.WholeKey).IsValid.ShouldBe(isGood);
 
     [Theory]
     [MemberData(nameof(Servers))]
@@ -339,6 +342,86 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
         (await OnceAsync("sqlite", ByKey, file => file + "2"))
             .ShouldBe("Failed: The database cannot be opened: its file is missing or not readable.");
 
+    [Theory]
+    [InlineData("sqlite")]
+    [InlineData("postgres")]
+    [InlineData("mariadb")]
+    [InlineData("mysql")]
+    public async Task The_parts_of_a_key_are_separate_parameters(string kind)
+    {
+        using SqlLoader loader = await LoaderAsync(
+            kind, "SELECT v FROM t WHERE k = @name AND id = @id", keys: "{unused}/{id}:{name}");
+
+        (await TextAsync(loader, "v1/5:twice")).ShouldBe("a");
+        (await TextAsync(loader, "v1/6:twice")).ShouldBe("b");
+        (await TextAsync(loader, "v1/6:' OR ''='")).ShouldBe("NotFound: ");
+        (await TextAsync(loader, "twice")).ShouldBe("NotFound: ");
+        (await TextAsync(loader, "v1/6th:twice")).ShouldMatch("^NotFound|CONCAT");
+    }
+
+    [Theory]
+    [InlineData("sqlite", "v, json_array('pupil:' || id, 'all pupils') AS tags", null)]
+    [InlineData("postgres", "v, ARRAY['pupil:' || id, 'all pupils'] AS tags", null)]
+    [InlineData("postgres", "to_jsonb(id), json_build_array('pupil:1', 'all pupils') AS tags", "application/json")]
+    [InlineData("mariadb", "v, json_array(CONCAT('pupil:', id), 'all pupils') AS Tags", null)]
+    [InlineData("mysql", "json_object('id', id), json_array('pupil:1', 'all pupils') AS tags", "application/json")]
+    public async Task A_second_column_has_the_tags_and_a_JSON_column_its_content_type(
+        string kind, string columns, string? contentType)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, $"SELECT {columns} FROM t WHERE k = @key");
+
+        LoadResult result = await LoadAsync(loader, "Tom", Cancellation);
+
+        result.Tags.ShouldBe(["pupil:1", "all pupils"], result.Message);
+        (result.IsCacheable, result.ContentType).ShouldBe((true, contentType));
+    }
+
+    [Theory]
+    [InlineData("postgres")]
+    [InlineData("mysql")]
+    public async Task A_value_whose_tag_column_is_too_long_is_not_cached(string kind)
+    {
+        using SqlLoader loader = await LoaderAsync(kind, "SELECT v, repeat('a ', 20000) AS tags FROM t WHERE k = @key");
+
+        LoadResult result = await LoadAsync(loader, "Tom", Cancellation);
+
+        (result.Status, result.IsCacheable).ShouldBe((LoadStatus.Found, false), result.Message);
+    }
+
+    [Theory]
+    [InlineData("mariadb")]
+    [InlineData("mysql")]
+    public async Task A_server_without_autocommit_shows_each_change_and_allows_altering_the_table(string kind)
+    {
+        await CommandAsync(kind, "CREATE TABLE u (k INT, v INT); INSERT INTO u VALUES (1, 1); SET GLOBAL autocommit=0");
+        using SqlLoader loader = await LoaderAsync(kind, "SELECT v FROM u WHERE k = @key");
+        string before = await TextAsync(loader, "1");
+        await CommandAsync(kind, "SET GLOBAL autocommit = 1; UPDATE u SET v = 2; COMMIT");
+
+        (before, await TextAsync(loader, "1")).ShouldBe(("1", "2"));
+        await CommandAsync(kind, "SET lock_wait_timeout = 5; ALTER TABLE u ADD COLUMN w INT");
+    }
+
+    [Theory]
+    [InlineData("postgres", "require", "CREATE USER ann PASSWORD 'old'", "ALTER USER ann PASSWORD 'n@w/#;'")]
+    [InlineData("mysql", "REQUIRED", "CREATE USER ann IDENTIFIED BY 'old'", "ALTER USER ann IDENTIFIED BY 'n@w/#;'")]
+    public async Task A_URL_whose_password_is_replaced_in_its_file_is_used_without_a_restart(
+        string kind, string sslMode, string create, string change)
+    {
+        await CommandAsync(kind, create);
+        string server = $"127.0.0.1:{(await databases.GetAsync(kind)).Port}/{(kind is "postgres" ? "shop" : "")}";
+        using TestMachine machine = new TestMachine().WithFile("url", $"{kind}://ann:old@{server}?sslmode={sslMode}\n");
+        var time = new FakeTimeProvider();
+        await using var node = new OriginNode(machine, $"g={kind};connection-file=url;query=SELECT @key", time);
+        await CommandAsync(kind, change);
+        (await node.GetAsync("a")).ShouldBe("LoadFailed");
+
+        machine.WithFile("url", $"{kind}://ann:n%40w%2F%23%3B@{server}?sslmode={sslMode}");
+        time.Advance(TimeSpan.FromSeconds(2));
+
+        (await node.GetAsync("a")).ShouldBe("a");
+    }
+
     private static bool Execute(SqliteConnection writer, string sql) =>
         SQLitePCL.raw.sqlite3_exec(writer.Handle, sql) == 0;
 
@@ -353,9 +436,13 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
             ? Encoding.UTF8.GetString(got.Bytes.Span) : $"{got.Status}: {got.Message}";
     }
 
-    private async Task CommandMariaDbAsync(string sql)
+    private Task CommandMariaDbAsync(string sql) => CommandAsync("mariadb", sql);
+
+    private async Task CommandAsync(string kind, string sql)
     {
-        await using var server = new MySqlDataSource((await databases.GetAsync("mariadb")).Connection);
+        string connection = $"{(await databases.GetAsync(kind)).Connection};Pooling=false";
+        await using DbDataSource server =
+            kind is "postgres" ? NpgsqlDataSource.Create(connection) : new MySqlDataSource(connection);
         await using DbCommand command = server.CreateCommand(sql);
         await command.ExecuteNonQueryAsync(Cancellation);
     }
@@ -374,12 +461,14 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     private async Task<SqlLoader> LoaderAsync(
-        string kind, string query, Func<string, string>? change = null, int seconds = 600)
+        string kind, string query, Func<string, string>? change = null, int seconds = 600, string keys = "{+key}")
     {
         string connection = (await databases.GetAsync(kind)).Connection;
-        DatabaseKind driver = kind == "mariadb" ? DatabaseKind.MySql : Enum.Parse<DatabaseKind>(kind, ignoreCase: true);
+        DatabaseKind driver = DatabaseUrl.GetKind(kind) ?? DatabaseKind.Sqlite;
         GroupOptions group = new() { Name = "g", MaxConcurrentLoads = 2, LoadTimeout = TimeSpan.FromSeconds(seconds) };
-        return new SqlLoaderOptions(driver, change?.Invoke(connection) ?? connection, query, 100, group).CreateLoader();
+        SqlQuery parsed = SqlQuery.Parse(query, KeyTemplate.TryParse(keys)!).Value;
+        return new SqlLoaderOptions(driver, change?.Invoke(connection) ?? connection, parsed, 100, group)
+            .CreateLoader(new OriginLog("g", NullLogger.Instance));
     }
 
     /// <summary>One database of each kind, started when a test first needs it.</summary>

@@ -28,6 +28,9 @@ public sealed class RestServer : IAsyncLifetime
     /// <summary>Additional flags of the server.</summary>
     public string[] Flags { get; init; } = [];
 
+    /// <summary>The value of <c>--groups</c> in place of the three usual groups, or null.</summary>
+    public string? Groups { get; init; }
+
     public WebApplication App => _app ?? throw new InvalidOperationException("The server has not started.");
 
     internal RestClient Client => field ??= new RestClient(new Uri($"http://127.0.0.1:{_port}"));
@@ -45,7 +48,8 @@ public sealed class RestServer : IAsyncLifetime
         ServerOptions options = _machine.OptionsOf(
         [
             "--http", $"{_port}", "--peer-listen", $"{Ports.Next()}", "--memory", "128MB", "--log-level", "error",
-            "--max-body", $"{MaxBodyBytes}", "--groups", $"default,other,files=file:{_machine.Directory}", .. Flags,
+            "--max-body", $"{MaxBodyBytes}",
+            "--groups", Groups ?? $"default,other,files=file:{_machine.Directory}", .. Flags,
         ]);
         _app = ServerHost.Build(options);
         await _app.StartAsync(Cancellation);

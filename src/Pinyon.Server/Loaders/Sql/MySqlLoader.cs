@@ -5,9 +5,9 @@ using Pinyon.Values;
 namespace Pinyon.Server.Loaders.Sql;
 
 /// <summary>Loads values from a MySQL or MariaDB database with a SQL query.</summary>
-internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
+internal sealed class MySqlLoader : SqlLoader
 {
-    // The error codes that MySQL and MariaDB return when a WITH clause names fewer columns than its query returns.
+    // The error codes that MySQL and MariaDB return when a WITH clause and its query have different column counts.
     private const int MySqlColumnCountError = 1353;
     private const int MariaDbColumnCountError = 4002;
 
@@ -15,55 +15,73 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
         "The database converted text to a number or a date with a loss, so the row may belong to another key. "
         + "Make the query compare text with text, as in CONCAT(id) = @key.");
 
-    private readonly MySqlDataSource _pool = new(new MySqlConnectionStringBuilder(source.Connection)
+    private readonly MySqlDataSource _pool;
+
+    /// <summary>The columns of the query, or null until a load has asked for them.</summary>
+    private volatile Columns? _columns;
+
+    public MySqlLoader(SqlLoaderOptions source, OriginLog log)
+        : base(source, log)
     {
-        Pooling = true,
-        MinimumPoolSize = 0,
-        MaximumPoolSize = (uint)source.MaxConnections,
-        ConnectionTimeout = ConnectTimeoutSeconds,
-        DefaultCommandTimeout = (uint)source.CommandTimeoutSeconds,
-        ConnectionIdleTimeout = IdleTimeoutSeconds,
-        ConnectionReset = false,
-        IgnorePrepare = false,
-        GuidFormat = MySqlGuidFormat.None,
-    }.ConnectionString);
+        var builder = new MySqlDataSourceBuilder(source.Connection);
+        MySqlConnectionStringBuilder settings = builder.ConnectionStringBuilder;
+        settings.Pooling = true;
+        settings.MinimumPoolSize = 0;
+        settings.MaximumPoolSize = (uint)source.MaxConnections;
+        settings.ConnectionTimeout = ConnectTimeoutSeconds;
+        settings.DefaultCommandTimeout = (uint)source.CommandTimeoutSeconds;
+        settings.ConnectionIdleTimeout = IdleTimeoutSeconds;
+        settings.ConnectionReset = false;
+        settings.IgnorePrepare = false;
+        settings.GuidFormat = MySqlGuidFormat.None;
+        Location = $"{settings.Server}:{settings.Port}/{settings.Database}";
+        _pool = builder.UseConnectionOpenedCallback(ConfigureSessionAsync).Build();
+    }
+
+    protected override string Location { get; }
 
     public override void Dispose() => _pool.Dispose();
 
     protected override async ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken) =>
         await _pool.OpenConnectionAsync(cancellationToken);
 
-    // Wraps the query so that the database truncates the value just above the size limit, because the driver always
+    // Wraps the query so that the database truncates each column just above its size limit, because the driver always
     // reads a whole row into memory. LEFT counts characters, so a text value can still take up to four times the limit
     // in bytes.
-    protected override DbCommand CreateCommand(string key) => new MySqlCommand(
-        $"WITH pinyon_query (v) AS {Source.Subquery} "
-            + $"SELECT LEFT(v, {Source.MaxBytes + 1}) FROM pinyon_query LIMIT {MaxRows}")
+    protected override ValueTask<DbCommand> CreateCommandAsync(
+        DbConnection connection, SqlArgument[] arguments, CancellationToken cancellationToken)
     {
-        Parameters = { new MySqlParameter("@key", key) },
-    };
+        (string names, string tags) = _columns is { HasTags: true }
+            ? ("v, t", $", LEFT(t, {OriginTags.MaxColumnBytes + 1}) AS tags")
+            : ("v", "");
+        string text = $"WITH pinyon_query ({names}) AS {Source.Query.Subquery} "
+            + $"SELECT LEFT(v, {Source.MaxBytes + 1}){tags} FROM pinyon_query LIMIT {MaxRows}";
+        return PrepareAsync(connection, text, arguments, cancellationToken);
+    }
 
-    // Use a server-side prepared statement. Otherwise the driver inlines the key into the SQL text, with escapes that
-    // are not valid in every sql_mode.
-    protected override Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) =>
-        command.PrepareAsync(cancellationToken);
+    protected override bool IsJson(DbDataReader rows) => _columns is { IsJson: true };
 
     // To compare the key with a number or a date, the database converts as much of it as it can, so that "7abc" finds
     // row 7 and "Tom" finds row 0. No setting turns that into an error for a SELECT, but it leaves a warning.
     protected override async Task<LoadResult> QueryAsync(
-        DbConnection connection, string key, CancellationToken cancellationToken)
+        DbConnection connection, SqlArgument[] arguments, CancellationToken cancellationToken)
     {
-        LoadResult result = await base.QueryAsync(connection, key, cancellationToken);
+        _columns ??= await ReadColumnsAsync(connection, arguments, cancellationToken);
+        if (_columns is null) return TooManyColumns;
+
+        LoadResult result = await base.QueryAsync(connection, arguments, cancellationToken);
         if (result.Status is LoadStatus.NotFound) return result;
 
         // If the query uses the key several times, another comparison may have found the row rightly.
         List<MySqlConversionWarning> warnings = await ReadConversionWarningsAsync(connection, cancellationToken);
-        if (warnings.Exists(warning => warning.Quotes(key)))
+        if (warnings.Exists(warning => Array.Exists(arguments, each => warning.Quotes(each.Value))))
         {
-            return Source.Subquery.AsSpan().Count("@key") == 1 ? LoadResult.NotFound : AmbiguousMatch;
+            return Source.Query.HasSingleUse ? LoadResult.NotFound : AmbiguousMatch;
         }
 
-        return warnings.Exists(warning => warning.QuotesPartOf(key)) ? AmbiguousMatch : result;
+        bool isPartConverted =
+            warnings.Exists(warning => Array.Exists(arguments, each => warning.QuotesPartOf(each.Value)));
+        return isPartConverted ? AmbiguousMatch : result;
     }
 
     protected override string? DescribeRefusal(Exception exception) => (exception as MySqlException)?.ErrorCode switch
@@ -76,10 +94,36 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
         MySqlErrorCode code => $"it refuses the connection with error {(int)code}",
     };
 
-    protected override LoadResult? MapQueryError(Exception exception) =>
-        exception is MySqlException { Number: MySqlColumnCountError or MariaDbColumnCountError }
-            ? TooManyColumns
-            : null;
+    protected override LoadResult? MapQueryError(Exception exception)
+    {
+        if (exception is not MySqlException { Number: MySqlColumnCountError or MariaDbColumnCountError }) return null;
+
+        // The table behind a SELECT * has changed, so the next load asks for the columns again.
+        _columns = null;
+        return TooManyColumns;
+    }
+
+    // A server's defaults could leave a transaction open after a query. Its snapshot would hide all later changes, and
+    // its locks would block ALTER TABLE. They could also allow reading changes that are rolled back later.
+    private static async ValueTask ConfigureSessionAsync(
+        MySqlConnectionOpenedContext context, CancellationToken cancellationToken)
+    {
+        if (context.Conditions is MySqlConnectionOpenedConditions.None) return;
+        await using var command = new MySqlCommand(
+            "SET autocommit = 1; SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", context.Connection);
+        await command.ExecuteNonQueryAsync(cancellationToken);
+    }
+
+    // Uses a server-side prepared statement. Otherwise the driver inlines the key into the SQL text, with escapes that
+    // are not valid in every sql_mode.
+    private static async ValueTask<DbCommand> PrepareAsync(
+        DbConnection connection, string text, SqlArgument[] arguments, CancellationToken cancellationToken)
+    {
+        var command = new MySqlCommand(text, (MySqlConnection)connection);
+        foreach ((string name, string value) in arguments) command.Parameters.AddWithValue($"@{name}", value);
+        await command.PrepareAsync(cancellationToken);
+        return command;
+    }
 
     private static async Task<List<MySqlConversionWarning>> ReadConversionWarningsAsync(
         DbConnection connection, CancellationToken cancellationToken)
@@ -96,4 +140,17 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
 
         return warnings;
     }
+
+    // The command of a load replaces the names and types of the query's columns, so they are read separately. Returns
+    // null if the query has other columns than a value and its tags.
+    private async Task<Columns?> ReadColumnsAsync(
+        DbConnection connection, SqlArgument[] arguments, CancellationToken cancellationToken)
+    {
+        string text = $"SELECT * FROM {Source.Query.Subquery} AS pinyon_query LIMIT 0";
+        await using DbCommand command = await PrepareAsync(connection, text, arguments, cancellationToken);
+        await using DbDataReader rows = await command.ExecuteReaderAsync(cancellationToken);
+        return HasExpectedColumns(rows) ? new Columns(base.IsJson(rows), HasTags: rows.FieldCount == 2) : null;
+    }
+
+    private sealed record Columns(bool IsJson, bool HasTags);
 }

@@ -11,11 +11,13 @@ namespace Pinyon.Server.Loaders.Sql;
 internal sealed class PostgresLoader : SqlLoader
 {
     private const uint ByteaTypeOid = 17;
+    private const uint JsonTypeOid = 114;
+    private const uint JsonbTypeOid = 3802;
 
     private readonly NpgsqlDataSource _pool;
 
-    public PostgresLoader(SqlLoaderOptions source)
-        : base(source)
+    public PostgresLoader(SqlLoaderOptions source, OriginLog log)
+        : base(source, log)
     {
         var builder = new NpgsqlSlimDataSourceBuilder(source.Connection);
         NpgsqlConnectionStringBuilder settings = builder.ConnectionStringBuilder;
@@ -34,35 +36,48 @@ internal sealed class PostgresLoader : SqlLoader
             settings.GssEncryptionMode = GssEncryptionMode.Disable;
         }
 
+        Location = $"{settings.Host}:{settings.Port}/{settings.Database}/{settings.SearchPath}";
         _pool = builder.EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
     }
+
+    protected override string Location { get; }
 
     public override void Dispose() => _pool.Dispose();
 
     protected override async ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken) =>
         await _pool.OpenConnectionAsync(cancellationToken);
 
-    protected override DbCommand CreateCommand(string key) => new NpgsqlCommand(LimitedQuery)
+    protected override ValueTask<DbCommand> CreateCommandAsync(
+        DbConnection connection, SqlArgument[] arguments, CancellationToken cancellationToken)
     {
-        AllResultTypesAreUnknown = true,
-        Parameters = { new NpgsqlParameter("key", NpgsqlDbType.Unknown) { Value = key } },
-    };
+        var command = new NpgsqlCommand(LimitedQuery, (NpgsqlConnection)connection) { AllResultTypesAreUnknown = true };
+        foreach ((string name, string value) in arguments)
+        {
+            command.Parameters.Add(new NpgsqlParameter(name, NpgsqlDbType.Unknown) { Value = value });
+        }
 
-    // Reads the row's value, but checks its length first, so that an oversized value takes no memory. A binary (bytea)
-    // value arrives as text: \x followed by two hexadecimal digits per byte.
-    protected override async ValueTask<LoadResult> ReadValueAsync(DbDataReader row, CancellationToken cancellationToken)
+        return new(command);
+    }
+
+    protected override bool IsJson(DbDataReader rows) =>
+        ((NpgsqlDataReader)rows).GetDataTypeOID(0) is JsonTypeOid or JsonbTypeOid;
+
+    // Checks the column's length first, so that an oversized value takes no memory. A binary (bytea) value arrives as
+    // text: \x followed by two hexadecimal digits per byte.
+    protected override async ValueTask<byte[]?> ReadColumnAsync(
+        DbDataReader row, int column, int maxBytes, CancellationToken cancellationToken)
     {
         var reader = (NpgsqlDataReader)row;
-        bool isBinary = reader.GetDataTypeOID(0) == ByteaTypeOid;
-        await using Stream value = await reader.GetStreamAsync(0, cancellationToken);
-        if ((isBinary ? (value.Length - 2) / 2 : value.Length) > Source.MaxBytes) return TooLarge;
+        bool isBinary = reader.GetDataTypeOID(column) == ByteaTypeOid;
+        await using Stream value = await reader.GetStreamAsync(column, cancellationToken);
+        if ((isBinary ? (value.Length - 2) / 2 : value.Length) > maxBytes) return null;
 
         byte[] text = ByteArrays.Allocate((int)value.Length);
         await value.ReadExactlyAsync(text, cancellationToken);
-        if (!isBinary) return LoadResult.Found(text);
+        if (!isBinary) return text;
         return text.AsSpan().StartsWith("\\x"u8)
-            ? LoadResult.Found(Convert.FromHexString(text.AsSpan(2)))
-            : QueryFailed("binary values need bytea_output = hex");
+            ? Convert.FromHexString(text.AsSpan(2))
+            : throw new InvalidDataException("binary values need bytea_output = hex");
     }
 
     protected override string? DescribeRefusal(Exception exception) => (exception as PostgresException)?.SqlState switch
@@ -76,12 +91,12 @@ internal sealed class PostgresLoader : SqlLoader
 
     // Returns "not found" if PostgreSQL cannot convert the key to the column's type, such as "abc" for an integer,
     // because no row can match such a key. PostgreSQL reports this as a data exception (SQLSTATE class 22) whose
-    // context names the key parameter, $1. The context is localized, so only "$1" is matched. A context with several
+    // context names a parameter, such as $1. The context is localized, so only "$" is matched. A context with several
     // lines is excluded, because it comes from a statement inside a function.
     protected override LoadResult? MapQueryError(Exception exception) => exception switch
     {
         PostgresException { SqlState: ['2', '2', ..], Where: { } where }
-            when where.Contains("$1", StringComparison.Ordinal) && !where.Contains('\n') => LoadResult.NotFound,
+            when where.Contains('$', StringComparison.Ordinal) && !where.Contains('\n') => LoadResult.NotFound,
         PostgresException error => QueryFailed(error.MessageText),
         _ => null,
     };

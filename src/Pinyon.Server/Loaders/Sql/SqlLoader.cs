@@ -4,7 +4,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
-using System.Text.Unicode;
 
 namespace Pinyon.Server.Loaders.Sql;
 
@@ -12,16 +11,17 @@ namespace Pinyon.Server.Loaders.Sql;
 /// The base class of loaders that run a SQL query to load the value of a key. Each database driver has its own
 /// subclass.
 /// </summary>
-internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
+internal abstract class SqlLoader(SqlLoaderOptions source, OriginLog log) : IOriginLoader
 {
     // The query's result set determines the result of a load:
     //
     //   one row with one column       the value: binary data unchanged, any other type as UTF-8 text
+    //   a second column named tags    the value's tags
     //   no row, or NULL               not found
-    //   several rows or columns       the load fails, because picking one would cache an arbitrary value
+    //   further rows or columns       the load fails, because picking one would cache an arbitrary value
     //
     // The query runs as a subquery with a row limit, because drivers read all remaining rows before they reuse a
-    // connection. This also rejects statements other than SELECT. The key is always passed as a parameter.
+    // connection. This also rejects statements other than SELECT. The key is always passed in parameters.
     protected const int MaxRows = 2;
 
     /// <summary>Shorter than the default load timeout, so that the error can name the connection.</summary>
@@ -32,29 +32,36 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
 
     private const int MaxErrorMessageLength = 300;
 
+    public string Name => $"{source.Kind}";
+
+    public string Identity => $"{source.Kind} {Location} {source.Query.Identity}";
+
     protected static LoadResult TooManyColumns { get; } = LoadResult.Failed(
-        "The query must return one column; join several with a JSON function of the database.");
+        "The query must return one column, and optionally a second one named tags; join several values with a JSON "
+        + "function of the database.");
+
+    /// <summary>Identifies the database without the user and the password.</summary>
+    protected abstract string Location { get; }
 
     protected SqlLoaderOptions Source => source;
 
     protected LoadResult TooLarge =>
         LoadResult.Failed($"The query's value has more than {source.MaxBytes} bytes (max-value-size).");
 
-    protected string LimitedQuery => $"SELECT * FROM {source.Subquery} AS pinyon_query LIMIT {MaxRows}";
+    protected string LimitedQuery => $"SELECT * FROM {source.Query.Subquery} AS pinyon_query LIMIT {MaxRows}";
 
     public abstract void Dispose();
 
     public async ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)
     {
-        if (!Utf8.IsValid(key.Bytes.Span) || key.Bytes.Span.Contains((byte)0)) return LoadResult.NotFound;
-        string text = Encoding.UTF8.GetString(key.Bytes.Span);
+        if (source.Query.Bind(key) is not { } arguments) return LoadResult.NotFound;
         await LoadBufferAllocator.WaitForSpaceAsync(cancellationToken);
 
         // Retry on a broken connection, once for each pooled connection. The database may have closed all idle
         // connections, which is detected only when each one is used.
         for (int retries = 0; retries <= source.MaxConnections; retries++)
         {
-            if (await TryLoadAsync(text, cancellationToken) is { } result) return result;
+            if (await TryLoadAsync(arguments, cancellationToken) is { } result) return result;
         }
 
         return LoadResult.Failed("The connection to the database broke during the query.");
@@ -62,9 +69,16 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
 
     protected abstract ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken);
 
-    protected abstract DbCommand CreateCommand(string key);
+    /// <summary>Returns the query's command, ready to be executed on <paramref name="connection"/>.</summary>
+    protected abstract ValueTask<DbCommand> CreateCommandAsync(
+        DbConnection connection, SqlArgument[] arguments, CancellationToken cancellationToken);
 
-    protected virtual Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) => Task.CompletedTask;
+    /// <summary>Returns whether the value's column has a JSON type.</summary>
+    protected virtual bool IsJson(DbDataReader rows) =>
+        rows.GetDataTypeName(0).Equals("JSON", StringComparison.OrdinalIgnoreCase);
+
+    protected static bool HasExpectedColumns(DbDataReader rows) => rows.FieldCount == 1
+        || (rows.FieldCount == 2 && rows.GetName(1).Equals("tags", StringComparison.OrdinalIgnoreCase));
 
     /// <summary>
     /// Describes why the database refused a connection, without quoting the driver's message. Returns null if the
@@ -78,16 +92,14 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
     /// </summary>
     protected abstract LoadResult? MapQueryError(Exception exception);
 
-    /// <summary>
-    /// Reads the single, non-NULL column of the current row as the value. Returns a failed result if the value is too
-    /// large.
-    /// </summary>
-    protected virtual ValueTask<LoadResult> ReadValueAsync(DbDataReader row, CancellationToken cancellationToken)
+    /// <summary>Reads a column of the current row that is not NULL. Returns null if it is too large.</summary>
+    protected virtual ValueTask<byte[]?> ReadColumnAsync(
+        DbDataReader row, int column, int maxBytes, CancellationToken cancellationToken)
     {
-        object value = row.GetValue(0);
+        object value = row.GetValue(column);
         byte[] bytes = value as byte[]
             ?? Encoding.UTF8.GetBytes(Convert.ToString(value, CultureInfo.InvariantCulture) ?? "");
-        return ValueTask.FromResult(bytes.Length > source.MaxBytes ? TooLarge : LoadResult.Found(bytes));
+        return ValueTask.FromResult(bytes.Length > maxBytes ? null : bytes);
     }
 
     protected static LoadResult QueryFailed(string message) => LoadResult.Failed(
@@ -96,13 +108,13 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
 
     /// <summary>Opens a connection and runs the query once.</summary>
     /// <returns>The result of the load, or null if the connection broke and the load should be retried.</returns>
-    private async Task<LoadResult?> TryLoadAsync(string key, CancellationToken cancellationToken)
+    private async Task<LoadResult?> TryLoadAsync(SqlArgument[] arguments, CancellationToken cancellationToken)
     {
         DbConnection? connection = null;
         try
         {
             connection = await OpenAsync(cancellationToken);
-            return await QueryAsync(connection, key, cancellationToken);
+            return await QueryAsync(connection, arguments, cancellationToken);
         }
         catch (Exception exception)
         {
@@ -124,31 +136,41 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
 
     /// <summary>Runs the query on an open connection, and maps its rows to a result.</summary>
     protected virtual async Task<LoadResult> QueryAsync(
-        DbConnection connection, string key, CancellationToken cancellationToken)
+        DbConnection connection, SqlArgument[] arguments, CancellationToken cancellationToken)
     {
-        await using DbCommand command = CreateCommand(key);
-        command.Connection = connection;
-        await PrepareAsync(command, cancellationToken);
+        await using DbCommand command = await CreateCommandAsync(connection, arguments, cancellationToken);
         await using DbDataReader rows = await command.ExecuteReaderAsync(
             CommandBehavior.SequentialAccess, cancellationToken);
         LoadResult result = LoadResult.NotFound;
+        bool hasExpectedColumns = HasExpectedColumns(rows);
         int count = 0;
 
         // Read all rows even if the result is already known. Otherwise, disposing the reader would wait for the
         // remaining rows, and that wait cannot be cancelled.
         while (await rows.ReadAsync(cancellationToken))
         {
-            if (++count == 1 && rows.FieldCount == 1 && !await rows.IsDBNullAsync(0, cancellationToken))
-            {
-                result = await ReadValueAsync(rows, cancellationToken);
-            }
+            if (++count == 1 && hasExpectedColumns) result = await ReadRowAsync(rows, cancellationToken);
         }
 
         // Discard the result if the load was cancelled. An interrupted SQL function can still return a value, as
         // MySQL's SLEEP does.
         cancellationToken.ThrowIfCancellationRequested();
-        if (rows.FieldCount != 1) return TooManyColumns;
+        if (!hasExpectedColumns) return TooManyColumns;
         return count > 1 ? LoadResult.Failed("The query returned more than one row for the key.") : result;
+    }
+
+    private async ValueTask<LoadResult> ReadRowAsync(DbDataReader row, CancellationToken cancellationToken)
+    {
+        LoadResult result = LoadResult.NotFound;
+        if (!await row.IsDBNullAsync(0, cancellationToken))
+        {
+            if (await ReadColumnAsync(row, 0, source.MaxBytes, cancellationToken) is not { } value) return TooLarge;
+            result = LoadResult.Found(value) with { ContentType = IsJson(row) ? "application/json" : null };
+        }
+
+        if (row.FieldCount == 1 || await row.IsDBNullAsync(1, cancellationToken)) return result;
+        byte[]? tags = await ReadColumnAsync(row, 1, OriginTags.MaxColumnBytes, cancellationToken);
+        return OriginTags.Apply(result, tags is null ? [OriginTags.Unreadable] : OriginTags.FromColumn(tags), log);
     }
 
     // Describes why a connection could not be opened. Never includes the driver's message: it names the host, user or

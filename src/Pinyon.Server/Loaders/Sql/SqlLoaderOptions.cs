@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Logging.Abstractions;
+
 namespace Pinyon.Server.Loaders.Sql;
 
 /// <summary>
@@ -5,7 +7,7 @@ namespace Pinyon.Server.Loaders.Sql;
 /// because a record's <c>ToString</c> would print the password.
 /// </summary>
 internal sealed class SqlLoaderOptions(
-    DatabaseKind kind, string connection, string query, int maxBytes, GroupOptions group)
+    DatabaseKind kind, string connection, SqlQuery query, int maxBytes, GroupOptions group)
 {
     /// <summary>
     /// The maximum number of file descriptors that one load uses. SQLite opens the database, its write-ahead log and
@@ -13,14 +15,12 @@ internal sealed class SqlLoaderOptions(
     /// </summary>
     public const int FileDescriptorsPerLoad = 3;
 
-    /// <summary>The connection string or, for SQLite, the path of the database file.</summary>
-    public string Connection => connection;
+    public DatabaseKind Kind => kind;
 
-    /// <summary>
-    /// The configured query enclosed in parentheses, for use as a subquery. A newline precedes the closing parenthesis
-    /// in case the query ends with a SQL comment.
-    /// </summary>
-    public string Subquery => $"({query}\n)";
+    /// <summary>The connection string or, for SQLite, the path of the database file.</summary>
+    public string Connection => DatabaseUrl.ToConnectionString(connection, kind);
+
+    public SqlQuery Query => query;
 
     public int MaxBytes => maxBytes;
 
@@ -35,28 +35,26 @@ internal sealed class SqlLoaderOptions(
     /// <summary>
     /// Creates the loader for this kind of database. The loader does not connect until its first load.
     /// </summary>
-    public SqlLoader CreateLoader() => kind switch
+    public SqlLoader CreateLoader(OriginLog log) => kind switch
     {
 #if !WITHOUT_SQL
-        DatabaseKind.Sqlite => new SqliteLoader(this),
-        DatabaseKind.Postgres => new PostgresLoader(this),
-        DatabaseKind.MySql => new MySqlLoader(this),
+        DatabaseKind.Sqlite => new SqliteLoader(this, log),
+        DatabaseKind.Postgres => new PostgresLoader(this, log),
+        DatabaseKind.MySql => new MySqlLoader(this, log),
 #endif
         _ => throw new DllNotFoundException(
             "needs a database driver, and this build has none; use one made without -p:PinyonSql=false"),
     };
 
-    /// <summary>
-    /// Checks that a loader can be created: the driver is available and accepts the connection string.
-    /// </summary>
-    /// <returns>
-    /// Null on success. Otherwise, the rest of an error message that begins with the cache group's name.
-    /// </returns>
-    public string? Validate()
+    /// <summary>Checks that the driver is available, and accepts a connection string. Does not connect.</summary>
+    /// <returns>Null on success. Otherwise, the rest of an error message that begins with the setting's name.</returns>
+    public static string? FindConnectionError(DatabaseKind kind, string connection)
     {
         try
         {
-            CreateLoader().Dispose();
+            SqlQuery query = SqlQuery.Parse("SELECT @key", KeyTemplate.WholeKey).Value;
+            var options = new SqlLoaderOptions(kind, connection, query, maxBytes: 1, new GroupOptions { Name = "" });
+            options.CreateLoader(new OriginLog("", NullLogger.Instance)).Dispose();
             return null;
         }
         catch (DllNotFoundException missing)
@@ -68,7 +66,8 @@ internal sealed class SqlLoaderOptions(
             // Do not use the exception's message. Drivers quote the text that they cannot parse, which may be part of
             // the password.
             return "has a connection string that the driver refuses; write "
-                + "Host=HOST;Port=PORT;Database=NAME;Username=USER;Password='PASSWORD'";
+                + "Host=HOST;Port=PORT;Database=NAME;Username=USER;Password='PASSWORD', or a URL in which the user "
+                + "and the password are percent-encoded";
         }
     }
 }

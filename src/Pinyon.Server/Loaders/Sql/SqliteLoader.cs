@@ -33,23 +33,26 @@ internal sealed class SqliteLoader : SqlLoader
 
     private readonly string _connection;
 
-    public SqliteLoader(SqlLoaderOptions source)
-        : base(source)
+    public SqliteLoader(SqlLoaderOptions source, OriginLog log)
+        : base(source, log)
     {
         if (!HasLibrary.Value)
         {
             throw new DllNotFoundException("needs the system's SQLite library; install it (Debian: libsqlite3-0)");
         }
 
+        Location = Path.GetFullPath(source.Connection);
         _connection = new SqliteConnectionStringBuilder
         {
-            DataSource = Path.GetFullPath(source.Connection),
+            DataSource = Location,
             Mode = SqliteOpenMode.ReadOnly,
             // Open a new connection for each load. A pooled connection would keep reading the old file after the
             // database file has been replaced.
             Pooling = false,
         }.ConnectionString;
     }
+
+    protected override string Location { get; }
 
     public override void Dispose()
     {
@@ -72,11 +75,14 @@ internal sealed class SqliteLoader : SqlLoader
         return connection;
     }
 
-    protected override DbCommand CreateCommand(string key) => new SqliteCommand(LimitedQuery)
+    protected override ValueTask<DbCommand> CreateCommandAsync(
+        DbConnection connection, SqlArgument[] arguments, CancellationToken cancellationToken)
     {
-        CommandTimeout = LockTimeoutSeconds,
-        Parameters = { new SqliteParameter("@key", key) },
-    };
+        var command = new SqliteCommand(LimitedQuery, (SqliteConnection)connection);
+        command.CommandTimeout = LockTimeoutSeconds;
+        foreach ((string name, string value) in arguments) command.Parameters.AddWithValue($"@{name}", value);
+        return new(command);
+    }
 
     protected override string DescribeRefusal(Exception exception) => "its file is missing or not readable";
 

@@ -117,7 +117,8 @@ internal sealed partial class BatchResponseWriter(Utf8JsonWriter json, List<bool
         {
             ApiError error = describe(failure.Failure);
             if (error.Status >= StatusCodes.Status500InternalServerError) LogKeyFailed(logger, failure.Message);
-            var item = new ItemError { Code = error.Code, Detail = error.Message, Retryable = error.IsRetryable };
+            string detail = error.Explain(failure);
+            var item = new ItemError { Code = error.Code, Detail = detail, Retryable = error.IsRetryable };
             json.WritePropertyName(BatchFields.Error);
             JsonSerializer.Serialize(json, item, RestJsonContext.Strict.ItemError);
         }

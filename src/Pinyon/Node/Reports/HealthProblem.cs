@@ -43,6 +43,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The origin of a group is failing or overloaded.</summary>
     public const string Origin = "origin";
 
+    /// <summary>The headers of a group's origin keep its values from being served from the cache.</summary>
+    public const string UncachedOrigin = "uncached_origin";
+
     /// <summary>The member's groups differ from those of other members.</summary>
     public const string Groups = "groups";
 
@@ -105,6 +108,9 @@ internal sealed record HealthProblem(string Code, string Message)
             "Bring back the members that are down, and stop no other until the replicas are back. If the replicas do "
             + "not fit, add memory or members, or delete entries.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
+        UncachedOrigin =>
+            "Make the origin send a max-age, or set the group's override-cache-headers: on lets the group's lifetime "
+            + "win, and off accepts the origin's headers without this warning.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",
         UnstoredCopies => "Raise --memory on the affected members, and write the lost entries again.",
         DroppedEntries =>

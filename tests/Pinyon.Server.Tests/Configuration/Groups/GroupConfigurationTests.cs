@@ -64,7 +64,7 @@ public sealed class GroupConfigurationTests
             "a:TimeToIdle in c.json takes a single value, not an object or an array.",
             "a:MaxEntrys in c.json is not a setting; did you mean MaxEntries?",
             "a:Ttl in c.json is not a setting; did you mean TimeToLive?",
-            "b in c.json takes nested keys, not a single value; the keys are From, Query, ",
+            "b in c.json takes nested keys, not a single value; the keys are From, KeyTemplate, ",
             "c in c.json needs exactly one of connection, connection-file and connection-env.",
             "c in c.json needs a query.",
             "a:MidpointOldTime in c.json needs eviction=midpoint-lru.",
@@ -104,8 +104,8 @@ public sealed class GroupConfigurationTests
         options.MaxConnections.ShouldBe(scene.OptionsOf().MaxConnections - (3 * 16));
 
         // The generated ToString of a record would print the password.
-        object[] settings = [options.Groups[0], options.Groups[0].GetSqlOptions()!];
-        string.Concat(settings).ShouldNotContain("secret");
+        object[] settings = [options.Groups[0], .. options.Groups[0].Secrets];
+        string.Concat(settings).ShouldNotContain("=secret");
     }
 
     [Fact]

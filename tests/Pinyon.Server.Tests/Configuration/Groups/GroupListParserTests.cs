@@ -59,7 +59,7 @@ public sealed class GroupListParserTests
     [InlineData("a;eviction=midpoint-lru;midpoint-old-percent=4", "midpoint-old-percent must be from 5 to 95, not 4")]
     [InlineData("a;eviction=midpoint-lru;midpoint-old-time=25h", "midpoint-old-time must be from 0s to 24h, not 25h")]
     [InlineData("a;query=SELECT @key", "query needs a database as the origin")]
-    [InlineData("a;connection-env=PATH", "connection-env needs from=postgres or mysql")]
+    [InlineData("a;connection-env=SHOP", "connection-env needs from=postgres or mysql")]
     [InlineData(
         "a=sqlite:db;query='@key'", "query needs @key without quotes, as in SELECT v FROM t WHERE k = @key",
         Traits = ["Tier", "integration"])]   // loads the SQLite library of the system
@@ -67,7 +67,7 @@ public sealed class GroupListParserTests
     [InlineData("{\"a\": ", "is not valid JSON: the error is in line 1", "")]
     public void One_mistake_in_the_group_list_produces_one_error(
         string text, string problem, string group = "(group 'a') ") =>
-        new TestMachine().ErrorsOf("--groups", text)
+        new TestMachine().WithVariable("SHOP", "Host=db").ErrorsOf("--groups", text)
             .ShouldBe([$"--groups {group}{problem}{(problem.EndsWith('?') ? "" : ".")}"]);
 
     [Fact]

@@ -1,0 +1,86 @@
+using Pinyon.Cli.Client;
+using Pinyon.Primitives;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Warm;
+
+/// <summary>Reads keys so that the cluster loads them, and counts the outcomes.</summary>
+internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer, TimeProvider time)
+{
+    private const int RangeNotSatisfiable = 416;
+
+    private readonly Lock _lock = new();
+
+    public WarmSummary Summary { get; private set; } = new();
+
+    /// <summary>Reads one key, and repeats the read while the origin is overloaded, up to the timeout.</summary>
+    /// <exception cref="CommandException">The node cannot be used, or all reads keep failing.</exception>
+    public async ValueTask WarmAsync(byte[] key, CancellationToken cancellationToken)
+    {
+        await pacer.WaitAsync(cancellationToken);
+        long start = time.GetTimestamp();
+        while (await TryReadAsync(key, cancellationToken) is { } failure)
+        {
+            pacer.RecordFailure(failure.IsOverload);
+            TimeSpan remaining = client.Timeout - time.GetElapsedTime(start);
+            if (failure.IsOverload && remaining > TimeSpan.Zero)
+            {
+                await Task.Delay(NodeClient.RetryDelay, time, cancellationToken);
+                await pacer.WaitAsync(cancellationToken);
+                continue;
+            }
+
+            string description = $"'{SafeText.EscapeQuotedKey(key)}': {failure.Message}";
+            Count(sum => sum with { Failed = sum.Failed + 1, FirstFailure = sum.FirstFailure ?? description });
+            if (pacer.FailingFor < client.Timeout) return;
+            throw new CommandException(
+                ExitCode.Unavailable,
+                $"Stopped, because every key has failed for {Quantity.FormatDuration(client.Timeout)}.",
+                $"The latest is {description}");
+        }
+
+        pacer.RecordSuccess();
+    }
+
+    /// <summary>Returns the failure, or null after it has counted another outcome.</summary>
+    private async Task<Failure?> TryReadAsync(byte[] key, CancellationToken cancellationToken)
+    {
+        // A HEAD request would load the key too, but its error would have no body that names the cause.
+        var request = new NodeRequest(HttpMethod.Get, ApiPath.Key(group, key)) { Range = "bytes=0-0" };
+        try
+        {
+            using NodeResponse response = await client.SendAsync(request, cancellationToken);
+            await response.CopyToAsync(static _ => { });
+            if (response.IsStale) return new Failure("The origin fails, so the cached value stays expired.", false);
+
+            Count(sum => response.IsUncacheable
+                ? sum with { Uncacheable = sum.Uncacheable + 1 }
+                : sum with { Cached = sum.Cached + 1 });
+        }
+        catch (NodeException exception) when (exception.Status is RangeNotSatisfiable)
+        {
+            // The value is empty.
+            Count(sum => sum with { Cached = sum.Cached + 1 });
+        }
+        catch (NodeException exception) when (exception.Code is "key_not_found")
+        {
+            string name = SafeText.EscapeQuotedKey(key);
+            Count(sum => sum with { NotFound = sum.NotFound + 1, FirstNotFound = sum.FirstNotFound ?? name });
+        }
+        catch (NodeException exception) when (exception.Code is not null && exception.Status is 409 or 413 or >= 500)
+        {
+            // The client has already repeated a request that the cluster was too busy for.
+            bool isOverload = exception.Status is 503 or 504 || OriginErrors.IsOverload(exception.Message);
+            return new Failure(exception.Message, isOverload);
+        }
+
+        return null;
+    }
+
+    private void Count(Func<WarmSummary, WarmSummary> update)
+    {
+        lock (_lock) Summary = update(Summary);
+    }
+
+    private sealed record Failure(string Message, bool IsOverload);
+}

@@ -1,0 +1,26 @@
+using System.Text.RegularExpressions;
+
+namespace Pinyon.Server.Api;
+
+/// <summary>Selects the part of a loader's error message that the clients of HTTP and gRPC may see.</summary>
+/// <remarks>
+/// A key's owner reports a failed load only as text. That text can name internal addresses, quote a database, or be the
+/// exception of an application's loader, so only the known beginnings of the origins' messages are passed on.
+/// </remarks>
+internal static partial class LoadFailureCauses
+{
+    /// <summary>Returns a sentence that names the cause, or null if the message has no known one.</summary>
+    public static string? Find(string message) =>
+        KnownCause().Match(message) is { Success: true } cause ? $"{cause.Value}." : null;
+
+    [GeneratedRegex(
+        "^(?:The origin responded with [0-9]{3}[A-Za-z -]{0,40}"
+        + "|(?:The origin's response|The query's value) has more than [0-9]+ bytes \\(max-value-size\\)"
+        + "|The file has [0-9]+ bytes, more than the [0-9]+ allowed"
+        + "|The origin's response (?:ended early|cannot be decompressed)"
+        + "|The origin redirected|The request to the origin failed|TLS with the origin failed"
+        + "|The database cannot be opened|The query failed|The query returned more than one row)",
+        RegexOptions.None,
+        10_000)]
+    private static partial Regex KnownCause();
+}

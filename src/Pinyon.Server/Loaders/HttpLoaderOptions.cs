@@ -1,0 +1,33 @@
+using System.Security.Cryptography.X509Certificates;
+
+namespace Pinyon.Server.Loaders;
+
+/// <summary>The settings of a group's HTTP loader.</summary>
+/// <param name="Url">The URL template that maps a key to the URL of its value.</param>
+/// <param name="MaxBytes">The maximum size of a response body in bytes, after decompression.</param>
+internal sealed record HttpLoaderOptions(OriginUrlTemplate Url, long MaxBytes)
+{
+    /// <summary>The headers of every request.</summary>
+    public IReadOnlyList<OriginHeader> Headers { get; init; } = [];
+
+    /// <summary>The CAs that are trusted instead of the system's, or null.</summary>
+    public X509Certificate2Collection? Authorities { get; init; }
+
+    /// <summary>Whether the group's lifetimes replace those of the responses, unless a response is private.</summary>
+    public bool OverridesCacheHeaders { get; init; }
+
+    public bool HasCredentials => Headers.Any(header => header.IsCredential);
+
+    /// <summary>Whether requests may go through a proxy, which could read credentials that are not encrypted.</summary>
+    public bool AllowsProxy => Url.UsesTls || !HasCredentials;
+}
+
+/// <summary>A request header. This is not a record, because a record's <c>ToString</c> would print the value.</summary>
+internal sealed class OriginHeader(string name, string value, bool isCredential)
+{
+    public string Name => name;
+
+    public string Value => value;
+
+    public bool IsCredential => isCredential;
+}
