@@ -30,9 +30,9 @@ import join
 import memory
 import origin
 import outages
-import page
 import paired
 import proxy
+import publish
 import quiet
 import resp
 import resp_collections
@@ -122,7 +122,10 @@ def parse_arguments():
                              f"PINYON_RESP_SERVERS, or {', '.join(resp_servers.DEFAULT_PROGRAMS)} if they are on PATH)")
     parser.add_argument("--baseline", type=Path, metavar="DIR",
                         help="instead of writing the page, compare this checkout with another one, built in Release")
-    group = parser.add_argument_group("the sections http, origin and hot")
+    parser.add_argument("--publish", nargs="*", type=existing_file, metavar="RESULT",
+                        help="measure nothing, and write these saved results to the pages, such as "
+                             "artifacts/bench/results/http.json; without any, only derive the pages again")
+    group = parser.add_argument_group("the sections http, origin and hot (these options leave the pages unchanged)")
     group.add_argument("--server", type=existing_file, metavar="PROGRAM",
                        help="measure this native pinyon-server or pinyon-server.dll instead of building one")
     group.add_argument("--baseline-server", type=existing_file, metavar="PROGRAM",
@@ -144,8 +147,10 @@ def parse_arguments():
         if not (http_rows.select([name]) if arguments.sections == ["http"] else name in application.ROWS):
             parser.error(f"unknown row '{name}'")
     http_options = (arguments.server, arguments.baseline_server, arguments.rivals, arguments.seconds)
-    has_http_options = any(option is not None for option in http_options)
-    if has_http_options and not set(arguments.sections or SECTIONS) <= HTTP_SECTIONS:
+    arguments.has_http_options = any(option is not None for option in http_options)
+    if arguments.publish is not None and (arguments.sections or arguments.quick or arguments.baseline):
+        parser.error("--publish measures nothing, so it takes no sections, --quick or --baseline")
+    if arguments.has_http_options and not set(arguments.sections or SECTIONS) <= HTTP_SECTIONS:
         parser.error("--server, --baseline-server, --rivals and --seconds apply only to http, origin and hot")
     if arguments.baseline and arguments.sections:
         parser.error("--baseline cannot be combined with sections")
@@ -176,8 +181,8 @@ def build_pinyon(names, plan):
         builds.build_command()
 
 
-def measure(names, plan, results_directory, target, build):
-    """Measures the sections, writes each to the page at `target` if there is one, and returns those that failed."""
+def measure(names, plan, results_directory, root, build):
+    """Measures the sections, and returns those that failed. With a `root`, writes each to the pages below it."""
     programs = [program for name in names for program in SECTIONS[name][1]]
     require(["dotnet", *programs])
     if "eviction" in names and not eviction.find_traces(plan):
@@ -205,9 +210,9 @@ def measure(names, plan, results_directory, target, build):
                 print(http_tables.report(name, result["data"]), flush=True)
                 if result["data"].get("failed"):
                     raise RuntimeError(f"These rows failed: {','.join(result['data']['failed'])}")
-            elif target:
-                page.write_section(target, name, result)
-                progress(f"  Updated {target.relative_to(ROOT)}")
+            if root:
+                publish.write_section(root, name, result)
+                progress(f"  Updated {(root / publish.RESULTS).relative_to(ROOT)}")
         except Exception:
             traceback.print_exc()
             failed.append(name)
@@ -222,6 +227,14 @@ def main():
     plan = Plan(arguments.quick, arguments.traces.resolve(), arguments.resp_servers, arguments.short, arguments.rows,
                 arguments.server, arguments.baseline_server, arguments.rivals, arguments.seconds)
     output = ARTIFACTS / "quick" if arguments.quick else ARTIFACTS
+
+    if arguments.publish is not None:
+        try:
+            publish.write_saved_results(ROOT, arguments.publish)
+        except ValueError as error:
+            sys.exit(f"Nothing was written: {error}.")
+        print(f"Wrote {publish.RESULTS} and {publish.MANUAL_PAGE}.")
+        return
 
     if arguments.baseline:
         require(["dotnet", "go"])
@@ -238,10 +251,10 @@ def main():
         print(application.summarize(application.measure(plan)))
         return
 
-    target = (output if arguments.quick else ROOT / "docs" / "reference") / "benchmarks.md"
+    root = output if arguments.quick else ROOT
     is_partial = plan.rows or plan.rivals is not None  # Such a run must not replace the result of a whole one.
     failed = measure(arguments.sections or list(SECTIONS), plan, output / ("partial" if is_partial else "results"),
-                     None if is_partial else target, not arguments.no_build)
+                     None if plan.rows or arguments.has_http_options else root, not arguments.no_build)
     if failed:
         sys.exit(f"Some sections failed. Repeat them with: bench/run.sh {' '.join(failed)}")
 

@@ -61,10 +61,10 @@ class Program:
         return ("dotnet", self.path) if self.path.suffix == ".dll" else (self.path,)
 
     def describe(self) -> str:
-        """Returns the version, the revision and the kind of build, such as "0.3.0+9dd910f9, native"."""
+        """Returns the version, the revision and the kind of build, such as "0.3.0+9dd910f9 (native)"."""
         output = subprocess.check_output([*self.launch_command, "--version"], text=True)
         version, _, revision = output.split()[1].rstrip(",").partition("+")
-        return f"{version}{revision and '+' + revision[:8]}, {'native' if self.is_native else 'JIT-compiled'}"
+        return f"{version}{revision and '+' + revision[:8]} ({'native' if self.is_native else 'JIT-compiled'})"
 
 
 CURRENT = Build(ROOT, ROOT / "bench/Pinyon.Benchmarks" / RELEASE / "Pinyon.Benchmarks.dll")

@@ -17,9 +17,10 @@ PACKAGES = ("Microsoft.Extensions.Caching.Hybrid", "ZiggyCreatures.FusionCache",
 
 
 def describe(plan):
+    version = find(r"<Version\w*>(.*?)<", (ROOT / "Directory.Build.props").read_text())
     return {
         "date": START_DATE,
-        "revision": revision(ROOT),
+        "pinyon": f"{version}+{revision(ROOT)}",
         "machine": machine(),
         "versions": versions(),
         "rounds": plan.rounds,

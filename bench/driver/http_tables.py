@@ -14,6 +14,8 @@ from resp_servers import PINYON
 from rounds import median, per_round
 
 SUBJECTS = (PINYON, BASELINE, GO, NGINX, KESTREL)
+CPU_TITLE, P99_TITLE, MIXED_TITLE = "Server CPU time", "p99 latency", "Mixed traffic"
+HOT_TITLE, ORIGIN_TITLE = "CPU time of the cluster", "Run"
 
 Format = Callable[[float], str]
 
@@ -52,9 +54,16 @@ def single_rows(data: dict[str, Any]) -> dict[str, Rounds]:
     return {name: rounds for name, rounds in data["rows"].items() if name in ROWS and not ROWS[name].beside}
 
 
+def without_baseline(data: dict[str, Any]) -> dict[str, Any]:
+    """Returns a result of the http section as the pages show it, with its rows in their usual order."""
+    return data | {"rows": {
+        name: {subject: samples for subject, samples in data["rows"][name].items() if subject != BASELINE}
+        for name in ROWS if name in data["rows"]}}
+
+
 def cpu_table(rows: dict[str, Rounds]) -> str:
     subjects = present(rows.values())
-    return table(["Server CPU time", *subjects, "Ratio to Go", "Result"], [
+    return table([CPU_TITLE, *subjects, "Ratio to Go", "Result"], [
         [ROWS[name].label, *cells(rounds, subjects, "cpu"), ratio(rounds, PINYON, GO), result(rounds, GO)]
         for name, rounds in rows.items()])
 
@@ -71,7 +80,7 @@ def mixed_table(data: dict[str, Any]) -> str:
     measures = (("small gets", "rate", rate), ("their p99", "p99", duration), ("large requests", "bulk_rate", rate))
     lines = [[f"{label}: {title}", *cells(rounds, subjects, field, format_value)]
              for label, rounds in rows.items() for title, field, format_value in measures]
-    return table(["Mixed traffic", *subjects], lines) if lines else ""
+    return table([MIXED_TITLE, *subjects], lines) if lines else ""
 
 
 def describe_aim(name: str, rounds: Rounds) -> str:
@@ -86,10 +95,10 @@ def report_http(data: dict[str, Any]) -> list[str]:
     rows = single_rows(data) | {name: rounds for name, rounds in data["rows"].items() if name in REDIS_ROWS}
     subjects = present(rows.values())
     pairs = [pair for pair in ((PINYON, GO), (BASELINE, GO), (PINYON, BASELINE)) if set(pair) <= set(subjects)]
-    cpu = table(["Server CPU time", *subjects, *map(" ÷ ".join, pairs), "Aim"], [
+    cpu = table([CPU_TITLE, *subjects, *map(" ÷ ".join, pairs), "Aim"], [
         [name, *cells(rounds, subjects, "cpu"), *(ratio(rounds, *pair) for pair in pairs), describe_aim(name, rounds)]
         for name, rounds in rows.items()])
-    latency = field_table("p99 latency", single_rows(data), "p99", duration) if single_rows(data) else ""
+    latency = field_table(P99_TITLE, single_rows(data), "p99", duration) if single_rows(data) else ""
     return [cpu if rows else "", latency, mixed_table(data)]
 
 
@@ -100,14 +109,13 @@ def hot_table(data: dict[str, Any], names: Iterable[str] = (PINYON,)) -> str:
         rows += [[size if name == PINYON else f"{size}, baseline", *cells(rounds, (local, remote), "cpu"),
                   ratio(rounds, remote, local), *cells(rounds, [remote], "near_share", percent)]
                  for size, rounds in data["sizes"].items()]
-    return table(["CPU time of the cluster", "Through the owner", "Through another node", "Ratio", "Near-cache hits"],
-                 rows)
+    return table([HOT_TITLE, "Through the owner", "Through another node", "Ratio", "Near-cache hits"], rows)
 
 
 def origin_table(data: dict[str, Any], names: Iterable[str] = (PINYON, NGINX)) -> str:
     measures: dict[str, tuple[str, Format]] = {
         "Origin requests": ("origin", whole), "CPU per request": ("cpu", duration), "p99 latency": ("p99", duration)}
-    return table(["Run", "Cache", *measures], [
+    return table([ORIGIN_TITLE, "Cache", *measures], [
         [f"{run}, {nodes} {'node' if int(nodes) == 1 else 'nodes'}", name,
          *(spread(per_round(rounds[name], field), format_value) for field, format_value in measures.values())]
         for nodes, runs in data["nodes"].items() for run, rounds in runs.items() for name in names if name in rounds],

@@ -1,9 +1,9 @@
-"""Renders the sections of the two benchmark pages. The text describes the method; every result is computed."""
+"""Renders the sections of bench/results.md. The text describes the method; every result is computed."""
 
 import inspect
-import re
 import statistics
 import textwrap
+from typing import Any
 
 import application
 import charts
@@ -12,6 +12,8 @@ import contention
 import dependencies
 import dump
 import failover
+import http_rows
+import http_speed
 import http_tables
 import instructions
 import isolation
@@ -37,9 +39,9 @@ from eviction import DEFAULT_POLICY, LRU, OPTIMUM, TUNING_TRACES
 from markup import RESULT_CELLS, duration, number, percent, rate, size, table
 from processes import KEY_COUNT, KEY_FORMAT, VALUE
 from resp_servers import PINYON
-from rounds import per_round
+from rounds import ROUNDS, per_round
 
-MAX_BACKGROUND_LOAD = 0.2
+MANUAL_PAGE = "../docs/reference/benchmarks.md"
 MIN_GAP = 0.02
 HIGHER_IS_BETTER = {"rate", "gap"}
 
@@ -59,7 +61,7 @@ class Page:
 
     def chart(self, name, draw, title, *arguments):
         self.charts[f"{name}.svg"] = draw(title, *arguments)
-        self.blocks.append(f"![{title}](benchmarks/{name}.svg)")
+        self.blocks.append(f"![{title}](results/{name}.svg)")
 
     def comparisons(self, title, rows):
         """Adds a table of rows from `compare`. An alternative that all rows share is named in the header."""
@@ -130,9 +132,9 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
         {shop_deployment.ROUND_TRIP_MS} ms between the instances, Redis and PostgreSQL.
 
         The shops run at the same time, each with its own database, and take turns to receive the same requests. The
-        cold start and the kill have three rounds, and the other compared phases five. Counts are per round, and the two
-        results compare the first column with HybridCache and with FusionCache. Lost carts and failed requests have a
-        row for the kill, and for any other phase in which a cache had some.
+        cold start and the kills have three rounds, and the other compared phases five. Counts are per round, and the
+        two results compare the first column with HybridCache and with FusionCache. Lost carts and failed requests have
+        a row for the kills, and for any other phase in which a cache had some.
 
         A response is stale if it shows an older price than one that was acknowledged in the same phase before the
         request began. A stale response can save a query. The queries are those for products, without the price change
@@ -165,11 +167,14 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
         **Rolling deployment.** Each round replaces the oldest instance under steady traffic. The instance stops when
         its replacement is ready. This round, and that of a kill, is longer if the replacement needs more time.""")
     render_shop_phase(page, data, "kill", f"""
-        **A cache process is killed.** Each round kills Redis, or the oldest instance with an embedded cache, and starts
-        a new process {shop_deployment.RESTART_SECONDS} seconds later. This is not equal work. Pinyon loses an instance,
-        which the client then skips like a load balancer, the requests that were already sent to it, and a third of its
-        pages. The others keep their instances and their L1, but lose all of Redis, which a replica would prevent at the
-        cost of more processes.""")
+        **An instance is killed.** Each round kills the oldest instance of every shop, and starts a new one
+        {shop_deployment.RESTART_SECONDS} seconds later. The client then skips that instance like a load balancer. Every
+        shop loses the requests that were already sent to it, and Pinyon also loses a third of its pages.""")
+    page.prose("""
+        **Redis is killed**, and restarted after the same time. Embedded Pinyon has no such process. The others keep
+        their instances and their L1, but lose all of Redis, which a replica would prevent at the cost of more
+        processes.""")
+    render_shop_table(page, REDIS_KILL, data["kill-redis"], ["queries", "stale", "lost_cart", "failed", "p99"])
     page.prose(f"""
         **Another program changes the prices.** For {shop.PSQL_SECONDS} seconds, all shops at once receive
         {shop.PSQL_REQUESTS_PER_SECOND} requests per second, and `psql` makes the price changes. Only Pinyon notices
@@ -179,6 +184,7 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
     render_shop_table(page, "Changes in psql", data["psql"], ["queries", "stale", "staleness", "failed"])
 
 
+REDIS_KILL = "Redis is killed"
 SHOP_MEASURES = {
     "seconds": ("Seconds", whole), "requests": ("Requests", whole), "queries": ("Queries", whole),
     "statements": ("Statements", whole), "stale": ("Stale responses", whole),
@@ -226,7 +232,7 @@ def render_shop_table(
         # The floor neither invalidates pages nor shares sessions, so its wrong responses mean nothing.
         shown = {cache: samples for cache, samples in subjects.items()
                  if cache != shop.FLOOR or field not in ("stale", "lost_cart")}
-        is_rare = field in ("lost_cart", "failed") and title != summary.KILL
+        is_rare = field in ("lost_cart", "failed") and title not in (summary.KILL, REDIS_KILL)
         if is_rare and not any(sample[field] for samples in shown.values() for sample in samples):
             continue
         rows.append([label, *(figure(shown[cache], field, format_value) if cache in shown else ""
@@ -300,8 +306,44 @@ def render_dependencies(page, data):
         for case, subjects in overhead.items()])
 
 
-def render_http(page, data):
-    page.blocks.append(http_tables.cpu_table(http_tables.single_rows(data)))
+def render_http(page: Page, data: dict[str, Any]) -> None:
+    data = http_tables.without_baseline(data)
+    untuned = " and ".join(map(http_rows.format_size, http_rows.UNTUNED_SIZES))
+    page.prose(f"""
+        [The benchmark page]({MANUAL_PAGE}#what-does-an-http-or-grpc-request-cost) describes the servers. Each row
+        starts new ones, except for the bare Kestrel, which is compiled with full optimization but without a profile. A
+        server's turn in a round lasts {data["seconds"]:g} s, or {http_speed.MIXED_TURN_FACTOR} times as long with mixed
+        traffic, so a median can leave out a rare garbage collection. The load generator uses at most one core, keeps
+        its connections open, and checks the status and the length of every response. For gRPC, eight callers share a
+        connection. Rows with large values have as many keys as fit into
+        {http_rows.format_size(http_rows.MAX_STORED_BYTES)}. We did not tune Pinyon for the sizes {untuned}.
+
+        Pinyon has 1 GB of memory and otherwise its default settings, which include one replica in a cluster. The rows
+        "over gRPC" use `--peer-transport grpc`, and no replica. A miss reads a new key from an origin that answers at
+        once, and whose CPU time does not count. Go stores writes in groupcache's LRU list, and forwards them to the
+        key's owner over HTTP. It has no versions, expiration or request limits, and it never evicts a written entry.
+        nginx keeps its entries in files, which it sends with `sendfile`.""")
+    rows = http_tables.single_rows(data)
+    tables = [http_tables.cpu_table(rows), http_tables.field_table(http_tables.P99_TITLE, rows, "p99", duration),
+              http_tables.field_table("Throughput", rows, "rate", rate), http_tables.mixed_table(data)]
+    page.blocks += filter(None, tables)
+    if missing := [row.label for name, row in http_rows.ROWS.items() if name not in data["rows"]]:
+        page.prose(f"**These rows were not measured:** {'; '.join(missing)}.")
+
+
+def render_origin(page: Page, data: dict[str, Any]) -> None:
+    page.prose(f"""
+        [The benchmark page]({MANUAL_PAGE}#how-well-does-a-group-protect-its-origin) describes the test. Every cache
+        receives the same {data["requests"]:,} requests, which have {data["distinct"]:,} different keys. nginx has
+        `proxy_cache_lock` on. There are three rounds, each with new processes.""")
+    page.blocks.append(http_tables.origin_table(data))
+
+
+def render_hot(page: Page, data: dict[str, Any]) -> None:
+    page.prose(f"""
+        [The benchmark page]({MANUAL_PAGE}#what-does-a-get-cost-inside-a-group) describes the test. The key has no
+        replica, and nobody writes it. The last column is the share of the other node's reads that needed no hop.""")
+    page.blocks.append(http_tables.hot_table(data))
 
 
 def render_dump(page, data):
@@ -332,7 +374,7 @@ def render_peers(page, data):
         from January 2020.
 
         Pinyon's calls are `CacheGroup.GetAsync`, and concurrent callers [share
-        frames](../internals/peer-protocol.md#shared-frames).
+        frames](../docs/internals/peer-protocol.md#shared-frames).
         **The result does not apply to HybridCache**, whose reads do not use shared frames.""")
     render_remote(page, data, "peers")
 
@@ -730,7 +772,7 @@ def render_scale(page, data):
         is that of the whole cluster at {scale.READS_PER_SECOND:,} gets per second.
 
         The first nodes of a cluster wait for a majority (`--min-members`). Without that setting, 96 nodes on two
-        cores often [fail to form a cluster](../operate/sizing.md#large-clusters).""")
+        cores often [fail to form a cluster](../docs/operate/sizing.md#large-clusters).""")
     if data["unsettled"]:
         page.prose(f"""
             **These clusters did not settle within {scale_cluster.SETTLE_TIMEOUT_SECONDS} s of their start or of a
@@ -769,12 +811,15 @@ def render_scale(page, data):
 
 
 SECTIONS = {
+    "http": ("HTTP and gRPC", render_http),
+    "origin": ("A cache before an origin", render_origin),
+    "hot": ("A hot key", render_hot),
+    "peers": ("Peer gets and groupcache", render_peers),
+    "local": ("Local operations", render_local),
     "shop": ("A shop on four caches", render_shop),
     "application": ("The operations of an application", render_application),
     "dependencies": ("Automatic invalidation", render_dependencies),
-    "http": ("REST, gRPC and a bare Kestrel", render_http),
     "dump": ("Dump, load and slot migration", render_dump),
-    "peers": ("Peer gets and groupcache", render_peers),
     "resp": ("The Redis protocol", render_resp),
     "instructions": ("Instructions per command", render_instructions),
     "proxy": ("Three nodes and Redis behind a proxy", render_proxy),
@@ -790,7 +835,6 @@ SECTIONS = {
     "startup": ("Application startup", render_startup),
     "outages": ("Outages", render_outages),
     "quiet": ("Idle, paused and joining instances", render_quiet),
-    "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),
     "failover": ("Node failure", render_failover),
     "join": ("A node joins", render_join),
@@ -798,7 +842,7 @@ SECTIONS = {
 }
 
 
-def render_setup(page, setups, rounds):
+def render_setup(page, setups):
     page.blocks.append(f"## {page_update.SETUP}")
     page.table(["Item", "Value", "Sections"], page_update.setup_rows(setups), text_columns=3)
     page.prose(f"""
@@ -809,11 +853,10 @@ def render_setup(page, setups, rounds):
         Unless a section says otherwise, servers have default settings and no TLS, persistence or replica. Pinyon is
         JIT-compiled, except where it is called native. Callers choose uniformly from {KEY_COUNT:,} keys of
         {len(KEY_FORMAT % 0)} bytes with values of {len(VALUE)} bytes, and wait for each response. CPU time is per
-        request. Each section begins with its command, and [the benchmarks' README](../../bench/README.md) lists the
-        programs that it needs.""")
+        request. [The benchmarks' README](README.md) lists the programs that each section needs.""")
     page.blocks.append(f"## {page_update.GUIDE}")
     page.prose(f"""
-        After a warm-up, the caches take turns for {rounds} rounds. Most measurements that need new processes
+        After a warm-up, the caches take turns for {ROUNDS} rounds. Most measurements that need new processes
         for each round have three rounds. A figure is the median of the rounds, and parentheses give the lowest and the
         highest round if they differ. The ratio is Pinyon's figure divided by the other's, round by round. Charts show
         medians, and each case has its own scale.
@@ -825,65 +868,10 @@ def render_setup(page, setups, rounds):
         worst.""")
 
 
-def link(text, name):
-    anchor = re.sub(r"[^\w -]", "", SECTIONS[name][0].lower()).replace(" ", "-")
-    return f"[{text}](#{anchor})"
-
-
-def render_introduction(page, texts, setups, rounds):
-    """Adds everything before the first measured section, given {section name: its text}."""
-    page.blocks += ["# Benchmarks", f"## {page_update.SUMMARY}"]
+def render_introduction(page, setups):
+    """Adds everything before the first measured section, given {heading: setup} for those sections."""
+    page.blocks.append("# All benchmark results")
     page.prose(f"""
-        This summary says where Pinyon wins and loses. Its links lead to the figures, and
-        [Performance](../concepts/how-it-works.md#performance) explains them.
-
-        In {link("a shop", "shop")}, embedded Pinyon with automatic tags is compared with two caches that have Redis and
-        hand-written tags.""")
-    page.table(["Shop", "Against Microsoft's HybridCache", "Against FusionCache"], [
-        [description, *row.result.split("; ")] for description, row in summary.select(texts, summary.SHOP).items()],
-        text_columns=3)
-    page.prose(f"""
-        Keeping pages fresh has further costs. {link("An EF Core save takes longer", "dependencies")} than without
-        Pinyon. Unlike in FusionCache, {link("a tag removal waits", "quiet")} for an instance that joins or is paused,
-        and the reads of an idle instance can take a round trip.
-
-        The next table is a selection of single operations and of server costs.""")
-    page.table(["Measurement", "Compared with", "Result"], [
-        [link(description, row.section), "; ".join(name.removesuffix(", Redis") for name in row.others), row.result]
-        for description, row in summary.select(texts, summary.OPERATIONS).items()], text_columns=3)
-    render_setup(page, setups, rounds)
-
-
-def write_page(target, sections, setups, rounds):
-    """Writes the page and the overview chart, given {heading: text} for the measured sections."""
-    texts = {name: sections.get(heading, "") for name, (heading, _) in SECTIONS.items()}
-    introduction = Page()
-    render_introduction(introduction, texts, setups, rounds)
-    files = {target: page_update.join(introduction.blocks, sections),
-             target.with_suffix("") / "overview.svg": summary.draw_overview(texts)}
-    target.with_suffix("").mkdir(exist_ok=True)
-    for path, content in files.items():
-        path.write_text(content, encoding="utf-8")
-
-
-def describe_run(name, environment):
-    line = f"Measured with `bench/run.sh {name}`."
-    load = environment["background_load"]
-    if load > MAX_BACKGROUND_LOAD:
-        line += f" **Other programs used {load:.0%} of the CPU at the start.**"
-    return line
-
-
-def write_section(target, name, result):
-    """Replaces or appends one section on the page at `target`, and updates the charts."""
-    heading, render = SECTIONS[name]
-    environment = result["environment"]
-    page = Page()
-    render(page, result["data"])
-
-    sections, setup_rows = page_update.read_page(target)
-    sections[heading] = "\n\n".join([describe_run(name, environment), *page.blocks])
-    setups = {other: page_update.read_setup(setup_rows, other) for other in sections}
-    write_page(target, sections, setups | {heading: environment}, environment["rounds"])
-    for file_name, content in page.charts.items():
-        (target.with_suffix("") / file_name).write_text(content, encoding="utf-8")
+        `bench/run.sh` writes this page. [The manual's benchmark page]({MANUAL_PAGE}) selects from it, and is the place
+        to start. Each section names its command and the version of Pinyon that it was measured on.""")
+    render_setup(page, setups)

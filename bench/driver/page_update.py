@@ -1,4 +1,4 @@
-"""Reads and joins the sections of the benchmark page, and records in the Setup table where each section was measured.
+"""Reads and joins the sections of bench/results.md, and records in the Setup table where each section was measured.
 
 The page is the only store of earlier results. For each item, such as the machine, the Setup table has one row per
 value. The row of the most common value applies to all sections that the other rows do not name.
@@ -8,7 +8,7 @@ import re
 
 from markup import read_tables
 
-SUMMARY, SETUP, GUIDE = "Summary", "Setup", "How to read the results"
+SETUP, GUIDE = "Setup", "How to read the results"
 SETUP_ITEMS = ("machine", "versions")
 ALL, ALL_OTHERS = "All", "All others"
 
@@ -19,7 +19,7 @@ def read_page(path):
     _, *parts = re.split(r"^## (.*)\n", page_text, flags=re.MULTILINE)
     texts = {heading: text.strip() for heading, text in zip(parts[::2], parts[1::2])}
     setup = [row for _, rows in read_tables(texts.get(SETUP, "")) for row in rows]
-    return {heading: text for heading, text in texts.items() if heading not in (SUMMARY, SETUP, GUIDE)}, setup
+    return {heading: text for heading, text in texts.items() if heading not in (SETUP, GUIDE)}, setup
 
 
 def join(introduction, sections):

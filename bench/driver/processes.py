@@ -62,6 +62,9 @@ class Processes:
             child.kill()
         for child in self.children:
             child.wait()
+            for pipe in filter(None, (child.stdin, child.stdout)):
+                with suppress(BrokenPipeError):
+                    pipe.close()
         if error_type and issubclass(error_type, Exception):
             print(self.read_log()[-4000:], flush=True)
         self.log.close()

@@ -73,7 +73,9 @@ class Phases:
         floor.stop()
 
         results["deployment"] = await take_turns("deployment", caches, plan.rounds, self.deploy)
-        results["kill"] = await take_turns("kill", caches, plan.slow_rounds, self.kill)
+        results["kill"] = await take_turns("kill", caches, plan.slow_rounds, self.kill_instance)
+        with_redis = [shop for shop in caches if shop.redis]
+        results["kill-redis"] = await take_turns("kill-redis", with_redis, plan.slow_rounds, self.kill_redis)
         begin_phase("psql", caches)  # This phase is last, because it leaves stale pages in the caches.
         samples = await asyncio.gather(*map(self.change_in_psql, caches))
         results["psql"] = {shop.cache: [sample] for shop, sample in zip(caches, samples, strict=True)}
@@ -125,9 +127,13 @@ class Phases:
     async def deploy(self, shop: Deployment, seed: int) -> Sample:
         return await self.send_during(shop.deploy_instance, DEPLOYMENT_SECONDS, shop, seed)
 
-    async def kill(self, shop: Deployment, seed: int) -> Sample:
+    async def kill_instance(self, shop: Deployment, seed: int) -> Sample:
         await self.lead_in(shop, seed)
-        return await self.send_during(shop.kill_cache_process, KILL_SECONDS, shop, seed)
+        return await self.send_during(shop.kill_instance, KILL_SECONDS, shop, seed)
+
+    async def kill_redis(self, shop: Deployment, seed: int) -> Sample:
+        await self.lead_in(shop, ("redis", seed))
+        return await self.send_during(shop.kill_redis, KILL_SECONDS, shop, seed)
 
     async def send_during(self, action: Callable[[], None], seconds: float, shop: Deployment, seed: int) -> Sample:
         requests = choose_requests((action.__name__, seed))
@@ -139,7 +145,7 @@ class Phases:
             return await observe(shop, shop.traffic.send_on_schedule(
                 choose_requests("psql"), self.plan.seconds(PSQL_SECONDS), PSQL_REQUESTS_PER_SECOND))
 
-    async def lead_in(self, shop: Deployment, seed: int) -> None:
+    async def lead_in(self, shop: Deployment, seed: object) -> None:
         await shop.traffic.send_on_schedule(choose_requests(("lead-in", self.pages, seed)), LEAD_IN_SECONDS)
 
 

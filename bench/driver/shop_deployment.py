@@ -25,6 +25,13 @@ RESTART_SECONDS = 2
 ROUND_TRIP_MS = 1
 
 
+def kill_and_wait(process: subprocess.Popen[str]) -> None:
+    """Kills a process, and waits for as long as a supervisor needs before it starts a new one."""
+    process.kill()
+    process.wait()
+    time.sleep(RESTART_SECONDS)
+
+
 class Deployment:
     """Has a database of its own, so that its statements, CPU time and listener are separate from the others'."""
 
@@ -112,16 +119,14 @@ class Deployment:
         self.applications[old].terminate()
         self.applications[old].wait(TIMEOUT_SECONDS)
 
-    def kill_cache_process(self) -> None:
-        """Kills Redis, or the oldest instance that embeds the cache. A supervisor then starts a new process."""
-        victim = self.redis or self.applications[self.traffic.instances[0]]
-        victim.kill()
-        victim.wait()
-        time.sleep(RESTART_SECONDS)
-        if self.redis:
-            self.start_redis()
-        else:
-            self.replace_oldest()
+    def kill_instance(self) -> None:
+        kill_and_wait(self.applications[self.traffic.instances[0]])
+        self.replace_oldest()
+
+    def kill_redis(self) -> None:
+        assert self.redis
+        kill_and_wait(self.redis)
+        self.start_redis()
 
     def replace_oldest(self) -> Instance:
         oldest, *others = self.traffic.instances

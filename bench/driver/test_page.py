@@ -1,23 +1,29 @@
-"""Tests that writing one section of the benchmark page keeps the others, and keeps the summary and setup true."""
+"""Tests that writing one section of the results keeps the others, and keeps the derived pages true."""
 
+import json
 import re
 import shutil
 import tempfile
 import unittest
 from pathlib import Path
 
+import hot
+import http_rows
+import origin
 import page
-import page_update
+import publish
+import questions
 import shop
 import shop_traffic
 import summary
 from builds import ROOT
 from markup import duration, rate, read_number, size
+from publish import MANUAL_PAGE, OVERVIEW, RESULTS
 
-COMMITTED_PAGE = ROOT / "docs" / "reference" / "benchmarks.md"
-OLD = {"date": "2020-01-01", "revision": "aaaa", "machine": "Two cores", "versions": "Redis 7",
+OLD = {"date": "2020-01-01", "pinyon": "0.1.0+aaaa", "machine": "Two cores", "versions": ".NET 10.0.1, Redis 7",
        "rounds": 5, "background_load": 0}
-NEW = OLD | {"date": "2020-02-02", "revision": "bbbb", "machine": "Four cores"}
+NEW = OLD | {"date": "2020-02-02", "pinyon": "0.2.0+bbbb", "machine": "Four cores"}
+PROGRAMS = {"Pinyon": "0.3.0+cccc (native)", "Baseline": "0.2.0+bbbb (native)"}
 
 
 def shop_round(seconds: float) -> shop.Sample:
@@ -28,13 +34,32 @@ def shop_round(seconds: float) -> shop.Sample:
 
 def shop_data(seconds: dict[str, float]) -> dict[str, shop.Rounds]:
     """Returns all phases. A cache that `seconds` does not name takes two seconds."""
-    rounds = dict.fromkeys(summary.SHOP_PHASES, 5) | {"warmup": 1, "warmup-objects": 1, "psql": 1}
+    rounds = dict.fromkeys(summary.SHOP_PHASES, 5) | {"warmup": 1, "warmup-objects": 1, "kill-redis": 3, "psql": 1}
     return {phase: {cache: [shop_round(seconds.get(cache, 2)) for _ in range(count)] for cache in shop.CACHES}
             for phase, count in rounds.items()}
 
 
+def http_rounds(seconds_by_subject):
+    return {subject: [{"cpu": seconds, "p99": 2 * seconds, "rate": 1, "bulk_rate": 1, "near_share": 1, "origin": 7}] * 5
+            for subject, seconds in seconds_by_subject.items()}
+
+
+def http_data(pinyon_seconds, names=http_rows.ROWS):
+    rows = {name: http_rounds({"Pinyon": pinyon_seconds, "Baseline": 9} | dict.fromkeys(http_rows.ROWS[name].rivals, 2))
+            for name in names}
+    return {"programs": PROGRAMS, "seconds": 0.25, "rows": rows, "failed": []}
+
+
 def sample_data(name, pinyon_seconds):
-    """Returns five rounds for the local, hybrid, memory or shop section. The other caches take two seconds."""
+    """Returns five rounds for one of several sections. The other caches take two seconds."""
+    if name == "http":
+        return http_data(pinyon_seconds)
+    if name == "hot":
+        rounds = http_rounds({f"Pinyon, {hot.LOCAL}": 2, f"Pinyon, {hot.REMOTE}": pinyon_seconds})
+        return {"programs": PROGRAMS, "sizes": {"1 MB": rounds}}
+    if name == "origin":
+        runs = {origin.COLD: http_rounds({"Pinyon": pinyon_seconds, "Baseline": 9, "nginx": 2})}
+        return {"programs": PROGRAMS, "requests": 10, "distinct": 7, "nodes": {"3": runs}}
     if name == "shop":
         return shop_data({shop.PINYON: pinyon_seconds})
     if name == "memory":
@@ -47,39 +72,48 @@ def sample_data(name, pinyon_seconds):
                        "Microsoft": [{"time": 2}] * 5, "FusionCache": [{"time": 2}] * 5}}
 
 
-class WriteSectionTests(unittest.TestCase):
+class PublishTests(unittest.TestCase):
     def setUp(self):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
-        self.target = Path(directory.name) / "benchmarks.md"
+        self.root = Path(directory.name)
 
-    def write(self, name, environment, pinyon_seconds=1):
-        page.write_section(self.target, name, {"environment": environment, "data": sample_data(name, pinyon_seconds)})
+    def write(self, name, environment, pinyon_seconds=1, data=None):
+        data = sample_data(name, pinyon_seconds) if data is None else data
+        publish.write_section(self.root, name, {"environment": environment, "data": data})
 
-    def read(self, name="benchmarks.md"):
-        return (self.target.parent / name).read_text(encoding="utf-8")
+    def save(self, file_name, data, environment=OLD):
+        file = self.root / file_name
+        file.write_text(json.dumps({"section": "http", "environment": environment, "data": data}))
+        return file
 
-    def read_rows(self, first_cell):
-        return [line for line in self.read().splitlines() if line.startswith(f"| {first_cell}")]
+    def read(self, path=RESULTS):
+        return (self.root / path).read_text(encoding="utf-8")
 
-    def copy_committed_page(self):
-        shutil.copy(COMMITTED_PAGE, self.target)
-        shutil.copytree(COMMITTED_PAGE.with_suffix(""), self.target.with_suffix(""))
+    def read_manual(self):
+        return " ".join(self.read(MANUAL_PAGE).split())
+
+    def read_rows(self, first_cell, path=RESULTS):
+        return [line for line in self.read(path).splitlines() if line.startswith(f"| {first_cell}")]
+
+    def copy_committed_pages(self):
+        for path in (RESULTS, MANUAL_PAGE):
+            shutil.copytree(ROOT / path.with_suffix(""), self.root / path.with_suffix(""))
+            shutil.copy(ROOT / path, self.root / path)
 
     def read_parts(self):
-        """Returns {name: content} for every chart, and for every section of the page."""
-        parts = {file.name: file.read_bytes() for file in self.target.with_suffix("").iterdir()}
+        """Returns {name: content} for every chart, and for every section of the results."""
+        parts = {file.name: file.read_bytes() for file in self.root.rglob("*.svg")}
         return parts | {text.splitlines()[0]: text for text in re.split(r"\n(?=## )", self.read())}
 
     def find_changes(self, name):
-        """Writes a section into the committed page, and returns the changed parts besides the derived text."""
-        self.copy_committed_page()
+        """Writes a section into the committed results, and returns the changed parts besides the setup."""
+        self.copy_committed_pages()
         old = self.read_parts()
         self.write(name, NEW)
         new = self.read_parts()
-        self.assertEqual(list(old), list(new))
-        derived = {"## Summary", "## Setup"}
-        return {part for part in old if old[part] != new[part]} - derived
+        self.assertEqual(set(old), set(new))
+        return {part for part in old if old[part] != new[part]} - {"## Setup"}
 
     def test_only_the_written_section_and_its_chart_change(self):
         self.assertEqual(self.find_changes("hybrid"), {"## HybridCache and FusionCache", "hybrid.svg"})
@@ -87,37 +121,82 @@ class WriteSectionTests(unittest.TestCase):
     def test_the_section_on_the_shop_changes_the_overview_too(self):
         self.assertEqual(self.find_changes("shop"), {"## A shop on four caches", "shop.svg", "overview.svg"})
 
-    def test_the_summary_and_the_overview_compare_the_first_column_with_each_alternative(self):
-        data = shop_data({shop.PINYON: 3, shop.LISTENER: 1, shop.FUSION: 4, shop.FLOOR: 1})
+    def test_the_results_and_the_overview_compare_the_first_column_with_each_alternative(self):
+        self.write("shop", OLD, data=shop_data({shop.PINYON: 3, shop.LISTENER: 1, shop.FUSION: 4, shop.FLOOR: 1}))
 
-        page.write_section(self.target, "shop", {"environment": OLD, "data": data})
+        self.assertTrue(self.read_rows("p99 latency")[0].endswith("| **loss**; win |"))
+        self.assertEqual(re.findall(r">(\S+ s)<", self.read(OVERVIEW)), ["3.00 s", "2.00 s", "4.00 s"] * 3)
 
-        self.assertEqual(self.read_rows("p99 latency")[0], "| p99 latency | **loss** | win |")
-        self.assertEqual(re.findall(r">(\S+ s)<", self.read("benchmarks/overview.svg")),
-                         ["3.00 s", "2.00 s", "4.00 s"] * 3)
-
-    def test_failed_requests_have_a_row_only_for_the_kill_or_if_some_round_has_any(self):
+    def test_failed_requests_have_a_row_only_for_the_kills_or_if_some_round_has_any(self):
         data = shop_data({})
         data["busy"][shop.LISTENER][0]["failed"] = 1
 
-        page.write_section(self.target, "shop", {"environment": OLD, "data": data})
+        self.write("shop", OLD, data=data)
 
         self.assertEqual(self.read_rows("Failed requests |"), [
             "| Failed requests | 0 | 0 (0–1) | 0 | 0 | 0 | tie; tie |",
-            "| Failed requests | 0 | 0 | 0 | 0 | 0 | tie; tie |"])
+            "| Failed requests | 0 | 0 | 0 | 0 | 0 | tie; tie |",
+            "| Failed requests | 0 | 0 | 0 | 0 | 0 |"])
 
     def test_the_page_names_a_shop_whose_warm_up_ran_out_of_time(self) -> None:
         data = shop_data({})
         data["warmup"][shop.FUSION][0]["is_compiling"] = True
 
-        page.write_section(self.target, "shop", {"environment": OLD, "data": data})
+        self.write("shop", OLD, data=data)
 
         self.assertEqual(re.findall(r"had not ended.*\*\* (.*)\.", self.read()), [shop.FUSION])
 
-    def test_every_section_begins_with_its_command(self):
+    def test_every_section_begins_with_its_command_and_version(self):
         self.write("memory", NEW)
 
-        self.assertIn("## Memory\n\nMeasured with `bench/run.sh memory`.\n", self.read())
+        self.assertIn("## Memory\n\nMeasured with `bench/run.sh memory` on Pinyon 0.2.0+bbbb and .NET 10.0.1.\n",
+                      self.read())
+
+    def test_the_manual_labels_each_figure_with_the_version_of_its_own_section(self):
+        self.write("local", OLD)
+        self.write("memory", NEW | {"background_load": 0.5})
+
+        self.assertRegex(self.read_manual(), r"\[`local`\]\S+ measured on Pinyon 0\.1\.0\+aaaa")
+        self.assertRegex(self.read_manual(), r"\[`memory`\]\S+ measured on Pinyon 0\.2\.0\+bbbb")
+        self.assertIn("bbbb and .NET 10.0.1. **Other programs used 50% of the CPU", self.read_manual())
+
+    def test_the_manual_has_no_figures_for_a_section_that_was_not_measured(self):
+        self.write("local", OLD)
+
+        self.assertIn("**Not measured yet.** `bench/run.sh http`", self.read_manual())
+        self.assertEqual(self.read_rows("`GET", MANUAL_PAGE), [])
+
+    def test_the_manual_quotes_the_http_sections_with_the_measured_server_and_without_the_baseline(self):
+        for name in ("http", "origin", "hot"):
+            self.write(name, OLD, pinyon_seconds=3)
+
+        self.assertEqual(
+            [row for label in ("`PUT` of 1 MB", "Cold", "1 MB") for row in self.read_rows(label, MANUAL_PAGE)],
+            ["| `PUT` of 1 MB | 3.00 s | 2.00 s |  | 2.00 s | 1.50 | **loss** | 6.00 s | 4.00 s |",
+             "| Cold, 3 nodes | Pinyon | 7 | 3.00 s | 6.00 s |", "| Cold, 3 nodes | nginx | 7 | 2.00 s | 4.00 s |",
+             "| 1 MB | 2.00 s | 3.00 s | 1.50 | 100.0% |"])
+        self.assertEqual(self.read_manual().count("measured on Pinyon 0.3.0+cccc (native)"), 3)
+        self.assertNotIn("Baseline", self.read() + self.read_manual())
+        self.assertNotIn("were not measured", self.read() + self.read_manual())
+
+    def test_saved_runs_of_the_http_section_are_combined_and_missing_rows_are_named(self):
+        later = http_data(3, ["get-8kb"]) | {"programs": {"Pinyon": "0.3.0+dddd (native)"}, "failed": ["miss"]}
+        files = [self.save("first.json", http_data(1, ["api", "get-8kb", "miss"])), self.save("second.json", later)]
+
+        publish.write_saved_results(self.root, files)
+
+        self.assertEqual([row.split(" | ")[1] for row in self.read_rows("`GET", MANUAL_PAGE)], ["1.00 s", "3.00 s"])
+        self.assertIn("Pinyon 0.3.0+cccc (native) or 0.3.0+dddd (native)", self.read_manual())
+        self.assertRegex(self.read_manual(), r"were not measured:\*\* `GET` of 100 B;.* A miss that loads")
+
+    def test_a_quick_run_or_another_file_is_not_published(self):
+        whole, quick = self.save("whole.json", http_data(1)), self.save("quick.json", http_data(1), OLD | {"rounds": 1})
+
+        for file in (quick, Path(__file__)):
+            with self.assertRaisesRegex(ValueError, file.name):
+                publish.write_saved_results(self.root, [whole, file])
+
+        self.assertFalse((self.root / RESULTS).exists())
 
     def test_the_setup_names_the_machine_of_every_section(self):
         for name in ("local", "memory", "hybrid"):
@@ -137,30 +216,36 @@ class WriteSectionTests(unittest.TestCase):
         old_text = self.read()
 
         with self.assertRaises(KeyError):
-            page.write_section(self.target, "local", {"environment": NEW, "data": {}})
+            self.write("local", NEW, data={})
 
         self.assertEqual(self.read(), old_text)
 
-    def test_the_committed_summary_and_overview_are_those_that_the_driver_derives(self):
-        self.copy_committed_page()
-        committed = self.read_parts()
-        sections, setup_rows = page_update.read_page(self.target)
-        setups = {heading: page_update.read_setup(setup_rows, heading) for heading in sections}
+    def test_the_committed_pages_are_those_that_the_driver_derives(self):
+        for path, content in publish.render_pages(*publish.read_results(ROOT)).items():
+            self.assertEqual((ROOT / path).read_text(encoding="utf-8"), content, "Run: bench/run.sh --publish")
 
-        page.write_page(self.target, sections, setups, rounds=5)
-
-        self.assertEqual(set(setups), {heading for heading, _ in page.SECTIONS.values()})
-        self.assertEqual(self.read_parts(), committed)
-
-    def test_the_page_has_every_row_of_the_summary_and_the_overview(self):
-        self.copy_committed_page()
+    def test_the_committed_results_have_every_row_that_the_manual_and_the_overview_select(self):
+        self.copy_committed_pages()
 
         self.write("shop", NEW)
 
-        for description in summary.SHOP | summary.OPERATIONS:
-            self.assertRegex(self.read_parts()["## Summary"], rf"\| \[?{re.escape(description)}(\]| \|)")
+        for description in [*questions.GROUP_ROWS, *questions.REDIS_ROWS, *questions.APPLICATION_ROWS,
+                            "Save, PostgreSQL", "frozen, one replica"]:
+            self.assertTrue(self.read_rows(f"{description} |", MANUAL_PAGE), description)
         for description in summary.OVERVIEW:
-            self.assertIn(f">{description}<", self.read("benchmarks/overview.svg"))
+            self.assertIn(f">{description}<", self.read(OVERVIEW))
+
+    def test_every_link_between_the_two_pages_leads_to_a_heading(self):
+        self.copy_committed_pages()
+        for name in ("http", "origin", "hot"):
+            self.write(name, NEW)
+
+        for source, target in ((MANUAL_PAGE, RESULTS), (RESULTS, MANUAL_PAGE)):
+            headings = re.findall(r"^#+ (.*)", self.read(target), re.MULTILINE)
+            anchors = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+            links = set(re.findall(rf"{target.name}#([^)]*)", self.read(source)))
+            self.assertTrue(links)
+            self.assertLessEqual(links, anchors)
 
     def test_a_formatted_figure_is_read_back_in_its_base_unit(self):
         for format_value, value in ((duration, 834e-9), (duration, 16.6e-6), (duration, 0.994), (duration, 3.25),
