@@ -50,6 +50,13 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
         group.Api.OpenAsync(key, load, cancellationToken);
 
     /// <summary>
+    /// Gets the entry for a key like the other overload, but copies a local value into <paramref name="buffer"/> if
+    /// that has room for it. The entry's bytes are then valid only as long as the buffer has its array.
+    /// </summary>
+    public ValueTask<CacheEntry?> GetAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token) =>
+        group.Api.OpenIntoAsync(key, load, buffer, token);
+
+    /// <summary>
     /// Opens a value for reading from <paramref name="start"/>. With <c>^0</c>, only the metadata is of use.
     /// </summary>
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>

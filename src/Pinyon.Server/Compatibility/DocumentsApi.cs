@@ -35,7 +35,7 @@ internal sealed class DocumentsApi(ServedGroup group, RequestBodyReader bodies, 
 
         ReadOnlyMemory<byte> document = json[Ascii.Trim(json.Span)];
         await group.SetAsync(key, new CacheValue(document, ServedGroup.JsonFlag), context.RequestAborted);
-        await _document.SendAsync(context, new CacheEntry { Bytes = document });
+        await _document.SendAsync(context, document);
         body.Recycle();
     }
 

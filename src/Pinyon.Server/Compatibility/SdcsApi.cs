@@ -17,6 +17,7 @@ internal sealed class SdcsApi(
     private const string JsonContentType = "application/json; charset=utf-8";
 
     private static readonly byte[] ClosingBrace = [.. "}"u8];
+    private static readonly byte[] QuoteAndClosingBrace = [.. "\"}"u8];
 
     private static readonly RequestError EmptyKeyError = RequestError.BadRequest(
         "The key is empty. Use /v1/groups/{group}/keys/{key}; /v1/openapi.json describes the REST API, and the "
@@ -103,10 +104,11 @@ internal sealed class SdcsApi(
 
     private async Task GetAsync(HttpContext context, CacheKey key)
     {
-        if (await group.GetAsync(key, load: true, context.RequestAborted) is { } entry)
+        using ValueBuffer buffer = streaming.CreateBuffer();
+        if (await group.GetAsync(key, load: true, buffer, context.RequestAborted) is { } entry)
         {
             await using Stream? stream = entry.Stream;
-            await WriteFieldAsync(context, key, entry);
+            await WriteFieldAsync(context, key, entry, buffer);
         }
         else
         {
@@ -120,19 +122,12 @@ internal sealed class SdcsApi(
         await context.Response.WriteAsync(removed ? "1" : "0", context.RequestAborted);
     }
 
-    private Task WriteFieldAsync(HttpContext context, CacheKey key, in CacheEntry entry)
+    private Task WriteFieldAsync(HttpContext context, CacheKey key, in CacheEntry entry, ValueBuffer buffer)
     {
-        byte[] name = [.. "{"u8, .. JsonStringEncoder.Quote(key.Bytes.Span), .. ": "u8];
         bool isText = entry.Flags != ServedGroup.JsonFlag;
+        byte[] name = [.. "{"u8, .. JsonStringEncoder.Quote(key.Bytes.Span), .. isText ? ": \""u8 : ": "u8];
         context.Response.ContentType = JsonContentType;
-        if (entry.Length <= StreamingResponse.ChunkSize)
-        {
-            ReadOnlyMemory<byte> value = isText ? JsonStringEncoder.Quote(entry.Bytes.Span) : entry.Bytes;
-            return ValueResponder.SendSmallValueAsync(context.Response, name, value, ClosingBrace);
-        }
-
-        ReadOnlySpan<byte> quote = isText ? "\""u8 : [];
-        return streaming.SendAsync(
-            context, entry, (byte[])[.. name, .. quote], (byte[])[.. quote, .. ClosingBrace], isText);
+        var framing = new ValueFraming(name, isText ? QuoteAndClosingBrace : ClosingBrace, IsEscaped: isText);
+        return streaming.SendAsync(context, entry, buffer, framing);
     }
 }

@@ -49,6 +49,7 @@ internal sealed class CacheService(
         }
 
         var call = GrpcCall.Of(context);
+        ValueBuffer buffer = call.ResponseValue = new ValueBuffer();
         CacheEntry? found;
         string leaseToken = "";
         if (lease is { } duration)
@@ -60,7 +61,7 @@ internal sealed class CacheService(
         }
         else
         {
-            found = await served.GetAsync(key, load, context.CancellationToken);
+            found = await served.GetAsync(key, load, buffer, context.CancellationToken);
         }
 
         // A streamed value that had to wait for memory has been closed, and is read again.
@@ -68,17 +69,17 @@ internal sealed class CacheService(
         while (found is { } large && large.Length > reservedBytes && !await ReserveValueAsync(large, context))
         {
             reservedBytes = large.Length;
-            found = await served.GetAsync(key, load, context.CancellationToken);
+            found = await served.GetAsync(key, load, buffer, context.CancellationToken);
             if (found is null && lease is not null) throw new ApiException(ApiError.Busy);
         }
 
-        return new GetResponse { Entry = await ReadWholeAsync(found, context), LeaseToken = leaseToken };
+        return new GetResponse { Entry = await ReadWholeAsync(found, buffer, context), LeaseToken = leaseToken };
     }
 
     public override Task<SetResponse> Set(SetRequest request, ServerCallContext context) => StoreAsync(
         Open(request.Group, context),
         ToKey(request.Key),
-        ToValue(request.Value.Memory, request.Options),
+        ToValue(GrpcCall.Of(context).Value!.Value, request.Options),
         ToCondition(request.Condition),
         context);
 
@@ -161,24 +162,19 @@ internal sealed class CacheService(
             requestStream.Current.Header ?? throw ApiException.Invalid("The first message must have a header.");
         ServedGroup served = Open(header.Group, context);
 
-        // All messages have already arrived in the call's body. Join their data at the start of that buffer, which
-        // overwrites only messages that have been parsed.
-        Memory<byte> buffer = GrpcCall.Of(context).Body!.Bytes;
-        int length = 0;
-        while (true)
+        while (await requestStream.MoveNext(context.CancellationToken))
         {
-            requestStream.Current.Data.Memory.CopyTo(buffer[length..]);
-            length += requestStream.Current.Data.Length;
-            if (!await requestStream.MoveNext(context.CancellationToken)) break;
             if (requestStream.Current.Header is not null) throw ApiException.Invalid("Send the header only once.");
         }
 
+        ReadOnlyMemory<byte> bytes = GrpcCall.Of(context).Value!.Value;
+        int length = bytes.Length;
         if (header.HasLength && header.Length != length)
         {
             throw ApiException.Invalid($"The header announces {header.Length} bytes, but the upload has {length}.");
         }
 
-        CacheValue value = ToValue(buffer[..length], header.Options);
+        CacheValue value = ToValue(bytes, header.Options);
         return await StoreAsync(served, ToKey(header.Key), value, ToCondition(header.Condition), context);
     }
 
@@ -343,7 +339,9 @@ internal sealed class CacheService(
         ServedGroup served, CacheKey key, CacheValue value, WriteCondition condition, ServerCallContext context)
     {
         ValidateLength(value);
-        return ToResponse(await served.SetAsync(key, value, condition, context.CancellationToken));
+        SetResult result = await served.SetAsync(key, value, condition, context.CancellationToken);
+        GrpcCall.Of(context).Body?.Recycle();
+        return ToResponse(result);
     }
 
     private void ValidateLength(in CacheValue value)
@@ -378,7 +376,8 @@ internal sealed class CacheService(
     }
 
     /// <summary>Converts an entry with its whole value, and disposes the value's stream.</summary>
-    private static async ValueTask<Entry?> ReadWholeAsync(CacheEntry? found, ServerCallContext context)
+    private static async ValueTask<Entry?> ReadWholeAsync(
+        CacheEntry? found, ValueBuffer buffer, ServerCallContext context)
     {
         if (found is not { } entry) return null;
 
@@ -386,7 +385,7 @@ internal sealed class CacheService(
         Entry result = ToEntry(entry);
         if (stream is null) return result;
 
-        byte[] value = ByteArrays.Allocate((int)entry.Length);
+        Memory<byte> value = buffer.Rent((int)entry.Length).AsMemory(0, (int)entry.Length);
         await stream.ReadExactlyAsync(value, context.CancellationToken);
         result.Value = ToBytes(value);
         return result;

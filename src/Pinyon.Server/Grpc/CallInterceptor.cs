@@ -14,8 +14,8 @@ internal sealed class CallInterceptor(GrpcErrorMapper errors) : Interceptor
     public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
-        // The parsed request has its own copy of the keys and values, and takes over the body's reservation.
-        GrpcCall.Of(context).Body?.Recycle();
+        // The parsed request has its own copy of all but a write's value, and takes over the body's reservation.
+        if (GrpcCall.Of(context) is { Value: null } call) call.Body?.Recycle();
         return RespondAsync(context, () => continuation(request, context));
     }
 

@@ -105,13 +105,19 @@ internal sealed class GrpcFrontEnd(
             await application.InvokeAsync(context);
         }
 
+        call.ResponseValue?.Dispose();
+
         // 4. Wait while a large response is sent. Once this method has returned, Kestrel no longer reports that the
         //    client has cancelled the call.
         if (call.ResponseBytes >= LargeResponseBytes) await context.Response.BodyWriter.FlushAsync();
     }
 
-    private static bool IsGrpc(HttpRequest request) => HttpMethods.IsPost(request.Method)
-        && request.ContentType?.Split(';')[0] is ContentType or $"{ContentType}+proto";
+    private static bool IsGrpc(HttpRequest request)
+    {
+        ReadOnlySpan<char> mediaType = request.ContentType;
+        if (mediaType.IndexOf(';') is >= 0 and int end) mediaType = mediaType[..end];
+        return HttpMethods.IsPost(request.Method) && mediaType is ContentType or $"{ContentType}+proto";
+    }
 
     private static bool IsUpload(HttpRequest request) =>
         GrpcMethods.ByPath.GetValueOrDefault(request.Path.Value ?? "")?.Descriptor

@@ -14,13 +14,13 @@ internal static class GrpcMethods
     public static IReadOnlyList<GrpcMethod> All { get; } =
     [
         Row("Get", ClientPermissions.Read),
-        Row("Set", ClientPermissions.Write),
+        Row("Set", ClientPermissions.Write) with { ValueField = SetRequest.Descriptor.FindFieldByName("value") },
         Row("Delete", ClientPermissions.Write),
         Row("Increment", ClientPermissions.Write),
         Row("UpdateExpiration", ClientPermissions.Write),
         Row("ReleaseLease", ClientPermissions.Write),
         Row("Download", ClientPermissions.Read),
-        Row("Upload", ClientPermissions.Write),
+        Row("Upload", ClientPermissions.Write) with { ValueField = UploadRequest.Descriptor.FindFieldByName("data") },
         Row("BatchGet", ClientPermissions.Read, MemoryUse.BatchRead),
         Row("BatchSet", ClientPermissions.Write, MemoryUse.BatchWrite),
         Row("BatchDelete", ClientPermissions.Write, MemoryUse.BatchWrite),

@@ -62,7 +62,7 @@ public sealed class CacheGroup : ICacheGroup
         _scanner = new ClusterScanner(router, scans, views);
         _leases = new LoadLeaseRequester(router, waiters, node);
         _updater = new AtomicUpdateSender(router);
-        _batches = new BatchMapper(router);
+        _batches = new BatchMapper(router, node);
         router.Admission.LoadMissingAsync = new LeasedLoader(router, _leases, views, node).LoadMissingAsync;
         LoaderAuditor? audits = router.LocalGroup.Options.AuditRatio > 0 ? new(router, node) : null;
         Api = new GroupApi(router, _scanner, node)

@@ -87,6 +87,20 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
         (await server.Client.GetAsync("k")).ShouldBeNull();
     }
 
+    [Theory]
+    [InlineData("Set", "0000000009" + "1A0161" + "120177" + "1A0162", "b")]
+    [InlineData("Set", "0000000006" + "1A0161" + "120177", "a")]
+    [InlineData("Set", "0000000003" + "120177", "")]
+    [InlineData("Upload", "0000000008" + "120161" + "0A03120177" + "0000000000" + "0000000003" + "120162", "ab")]
+    [InlineData("Upload", "0000000005" + "0A03120177" + "0000000006" + "120161" + "120162", "b")]
+    public async Task A_value_is_found_wherever_a_valid_encoding_puts_it(string method, string hex, string value)
+    {
+        (StatusCode status, string message) = await CallAsync(method, Convert.FromHexString(hex));
+
+        status.ShouldBe(StatusCode.OK, message);
+        (await server.Client.GetAsync("w")).ShouldNotBeNull().Value.ToStringUtf8().ShouldBe(value);
+    }
+
     [Fact]
     public async Task A_randomly_corrupted_request_never_causes_an_internal_error()
     {

@@ -38,18 +38,21 @@ public sealed class RapidResetGuardTests
     }
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(10)]
-    [InlineData(4096)]
-    public async Task Calls_that_arrive_together_are_passed_on_intact_and_one_at_a_time(int chunkSize)
+    [InlineData(1, 0, MaxCalls / 2)]
+    [InlineData(10, 0, MaxCalls / 2)]
+    [InlineData(4096, 0, MaxCalls / 2)]
+    [InlineData(4096, MaxCalls - 1, 1)]
+    public async Task Calls_that_arrive_together_are_passed_on_intact_in_bursts_of_half_the_free_permits(
+        int chunkSize, int activeCalls, int burst)
     {
+        for (int i = 0; i < activeCalls; i++) _limiter.Acquire();
         byte[] bytes = [.. Numbers(50).SelectMany(static call => Frame(Headers, call, 100))];
         Task sending = SendAsync(chunkSize, bytes);
         var seen = new ArrayBufferWriter<byte>();
 
         while (await _input.ReadAsync(Token) is { Buffer: { IsEmpty: false } shown })
         {
-            shown.Length.ShouldBeLessThan(2 * 109 + 24);
+            shown.Length.ShouldBeLessThan((2 * burst * 109) + 24);
             ReadOnlySequence<byte> taken = shown.Slice(0, (shown.Length + 1) / 2);
             foreach (ReadOnlyMemory<byte> part in taken) seen.Write(part.Span);
             _input.AdvanceTo(taken.End);

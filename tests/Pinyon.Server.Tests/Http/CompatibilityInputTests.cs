@@ -50,6 +50,7 @@ public sealed class CompatibilityInputTests(RestServer server) : IClassFixture<R
     [Theory]
     [InlineData(3)]
     [InlineData(200_000)]
+    [InlineData(300_000)]
     public async Task SDCS_refuses_to_return_a_binary_value_and_names_the_route_that_does(int length)
     {
         byte[] value = new byte[length];
@@ -65,7 +66,7 @@ public sealed class CompatibilityInputTests(RestServer server) : IClassFixture<R
     [Fact]
     public async Task SDCS_breaks_off_a_large_value_that_turns_out_to_be_binary()
     {
-        byte[] value = [.. Enumerable.Repeat((byte)'x', 200_000), 0xE2];
+        byte[] value = [.. Enumerable.Repeat((byte)'x', 300_000), 0xE2];
         (await Client.SendBytesAsync($"PUT {RestServer.Group}/keys/late", value)).ShouldHaveStatus(204);
 
         await Should.ThrowAsync<HttpRequestException>(Client.SendAsync("GET /late"));

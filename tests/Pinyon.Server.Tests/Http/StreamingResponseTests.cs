@@ -60,12 +60,46 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
-    public Task A_client_that_reads_a_value_too_slowly_is_disconnected() => ShouldAbortAsync((streaming, context) =>
-        streaming.SendAsync(context, new CacheEntry
+    public Task A_client_that_reads_a_value_too_slowly_is_disconnected() =>
+        ShouldAbortAsync((streaming, context) =>
+            streaming.SendAsync(context, new MemoryStream(new byte[10 << 20]), 10 << 20));
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Medium_values_go_out_in_one_write_until_slow_clients_hold_all_their_memory(bool isText)
+    {
+        const int Length = 200_000;
+        var streaming = new StreamingResponse(_time, new MemoryBudget(8 * 2 * Length));
+        var entry = new CacheEntry { Bytes = Encoding.ASCII.GetBytes(new string('x', Length)) };
+        var framing = new ValueFraming(Prefix: default, Suffix: default, IsEscaped: isText);
+        var clients = new Queue<(PipeReader Output, Task Sending)>();
+
+        long[] buffered = [await StartAsync(), await StartAsync(), await StartAsync()];
+        (PipeReader first, Task sending) = clients.Dequeue();
+        await first.CompleteAsync();
+        await sending;
+
+        buffered[..2].ShouldBe([Length, Length]);
+        buffered[2].ShouldBeLessThanOrEqualTo(64 << 10);
+        (await StartAsync()).ShouldBe(Length, "a finished response has released its memory");
+
+        // Starts a response whose client reads nothing, and returns the bytes that it has buffered.
+        async Task<long> StartAsync()
         {
-            Bytes = new byte[10 << 20],
-            Version = 1,
-        }, default, default, false));
+            var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+            var context = new DefaultHttpContext();
+            context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
+            clients.Enqueue((pipe.Reader, SendValueAsync(context)));
+            return (await pipe.Reader.ReadAsync(TestContext.Current.CancellationToken)).Buffer.Length;
+        }
+
+        async Task SendValueAsync(HttpContext context)
+        {
+            using ValueBuffer buffer = streaming.CreateBuffer();
+            await streaming.SendAsync(context, entry, buffer, framing);
+        }
+    }
 
     [Fact]
     public Task A_client_that_does_not_read_a_JSON_response_is_disconnected() =>
@@ -151,7 +185,9 @@ public sealed class StreamingResponseTests
         CacheEntry entry = inMemory
             ? new CacheEntry { Bytes = value, Version = 1 }
             : new CacheEntry { Version = 1, Stream = new PartialReadStream(value) };
-        await new StreamingResponse(_time).SendAsync(context, entry, "\""u8.ToArray(), "\""u8.ToArray(), isText);
+        var streaming = new StreamingResponse(_time);
+        using ValueBuffer buffer = streaming.CreateBuffer();
+        await streaming.SendAsync(context, entry, buffer, new("\""u8.ToArray(), "\""u8.ToArray(), isText));
         return body.ToArray();
     }
 

@@ -33,6 +33,24 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
         }
     }
 
+    [Theory]
+    [InlineData(64 << 10)]
+    [InlineData((64 << 10) + 1)]
+    [InlineData(256 << 10)]
+    [InlineData((256 << 10) + 1)]
+    [InlineData(700_001)]
+    public async Task Every_API_returns_a_value_around_the_limit_of_one_write_intact(int length)
+    {
+        string text = new Random(length).GetString("abcdefghijklm\"\\\n\u0001", length);
+        await _client.SendAsync($"PUT {Key}", text, "Content-Type: text/plain");
+
+        (await _client.SendAsync($"GET {Key}")).Text.ShouldBe(text);
+        (await _client.SendAsync($"GET {Key}", null, "Range: bytes=3-")).Text.ShouldBe(text[3..]);
+        (await _client.SendAsync($"GET /cache/default/{_name}")).Text.ShouldBe(text);
+        (await _client.SendAsync($"GET /documents?key={_name}")).Text.ShouldBe(text + "\n");
+        (await _client.SendAsync($"GET /sdcs/{_name}")).Json.GetProperty(_name).GetString().ShouldBe(text);
+    }
+
     [Fact]
     public async Task An_entry_can_have_16_tags_but_not_17()
     {

@@ -29,7 +29,10 @@ internal sealed class GrpcCall
     private readonly IHttpResetFeature _stream;
     private readonly int _streamId;
     private readonly Task _streamEnded;
-    private readonly ITimer _timer;
+    private readonly TimeProvider _time;
+
+    /// <summary>The timestamp at which the call times out, or <see cref="long.MaxValue"/>.</summary>
+    private long _timesOutAt;
     private ClientConnectionLimiter.Permit? _permit;
     private volatile PipeReader? _discardedRequest;
     private bool _isExecuting;
@@ -41,9 +44,9 @@ internal sealed class GrpcCall
         _connection = connection;
         _stream = context.Features.GetRequiredFeature<IHttpResetFeature>();
         _streamId = context.Features.GetRequiredFeature<IHttp2StreamIdFeature>().StreamId;
+        _time = time;
+        SetTimeout(TransferTimeout.ForSize(0));
         _streamEnded = connection.TrackStream(_streamId, this);
-        _timer = time.CreateTimer(
-            static call => ((GrpcCall)call!).Abort(), this, TransferTimeout.ForSize(0), Timeout.InfiniteTimeSpan);
         connection.Quota.Acquire();
         context.Features.Set(this);
         context.Response.OnCompleted(ExcludeFromPool, context.Features);
@@ -63,6 +66,12 @@ internal sealed class GrpcCall
 
     /// <summary>The messages of the request with their length prefixes. The call disposes the body.</summary>
     public RequestBody? Body { get; set; }
+
+    /// <summary>The value of a write, within <see cref="Body"/>. See <see cref="GrpcMethod.ValueField"/>.</summary>
+    public ReadOnlyMemory<byte>? Value { get; set; }
+
+    /// <summary>The memory of the response's value, which is disposed once the response has been serialized.</summary>
+    public ValueBuffer? ResponseValue { get; set; }
 
     /// <summary>The memory for the parsed request and for the response. The call disposes the reservation.</summary>
     public BatchReservation? Memory { get; set; }
@@ -86,8 +95,22 @@ internal sealed class GrpcCall
         return _permit is not null;
     }
 
-    /// <summary>Replaces the time after which the call is aborted.</summary>
-    public void SetTimeout(TimeSpan timeout) => _timer.Change(timeout, Timeout.InfiniteTimeSpan);
+    /// <summary>Replaces the time after which the call is aborted. The connection checks it once a second.</summary>
+    public void SetTimeout(TimeSpan timeout)
+    {
+        long timesOutAt = timeout == Timeout.InfiniteTimeSpan
+            ? long.MaxValue
+            : _time.GetTimestamp() + (long)(timeout.TotalSeconds * _time.TimestampFrequency);
+        Volatile.Write(ref _timesOutAt, timesOutAt);
+    }
+
+    /// <summary>Aborts the call, once for each timeout, if that has passed. It can be called on any thread.</summary>
+    public void CheckTimeout()
+    {
+        long timesOutAt = Volatile.Read(ref _timesOutAt);
+        if (timesOutAt > _time.GetTimestamp()) return;
+        if (Interlocked.CompareExchange(ref _timesOutAt, long.MaxValue, timesOutAt) == timesOutAt) Abort();
+    }
 
     /// <summary>Marks the call as active, and stops its timeout.</summary>
     /// <exception cref="ApiException">The call has been aborted, and must have no effect.</exception>
@@ -119,6 +142,7 @@ internal sealed class GrpcCall
         ResponseBytes = bytes;
         Body?.Dispose();
         Body = null;
+        Value = null;
         Memory?.BeginSending(Abort);
         BeginWaiting();
         SetTimeout(TransferTimeout.ForSize(bytes));
@@ -177,7 +201,6 @@ internal sealed class GrpcCall
         }
 
         await _streamEnded;
-        _timer.Dispose();
         Memory?.Dispose();
         ReportPermit?.Dispose();
         _permit?.Dispose();

@@ -6,18 +6,24 @@ namespace Pinyon.Server.Grpc.Calls;
 /// <summary>One HTTP/2 connection to the gRPC port. It is available to its calls as a feature.</summary>
 internal sealed class GrpcConnection : IDisposable
 {
+    private static readonly TimeSpan TimeoutCheckInterval = TimeSpan.FromSeconds(1);
+
     private readonly OrderedLock _lock = new(LockRank.Service);
     private readonly Dictionary<int, (GrpcCall Call, TaskCompletionSource Ended)> _openStreams = [];
     private readonly ConnectionContext _context;
     private readonly Http2MemoryMeter _meter;
     private readonly Http2OutputMonitor _output;
+
+    /// <summary>Checks the timeouts of all calls, so that none needs a timer. It stops while there are none.</summary>
+    private readonly ITimer _timeouts;
     private int _executingCalls;
+    private bool _isCheckingTimeouts;
     private bool _isClosed;
 
     /// <summary>Wraps the transport of a connection with the defenses against floods of calls.</summary>
     /// <param name="context">The connection, before Kestrel has read from it.</param>
     /// <param name="quota">Delays new calls while too many calls, including refused ones, are unfinished.</param>
-    /// <param name="time">The clock for lingering streams.</param>
+    /// <param name="time">The clock for timeouts and lingering streams.</param>
     public GrpcConnection(ConnectionContext context, Http2CallLimiter.ConnectionQuota quota, TimeProvider time)
     {
         _context = context;
@@ -25,6 +31,7 @@ internal sealed class GrpcConnection : IDisposable
         Permit?.Charge(Http2MemoryMeter.ConnectionBytes);
         _meter = new Http2MemoryMeter(Permit, time);
         _output = new Http2OutputMonitor(context.Transport, EndStream, OnDataSent);
+        _timeouts = time.CreateTimer(_ => CheckTimeouts(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         Quota = quota;
         ResetGuard = new RapidResetGuard(context);
         context.Transport = new ThrottledHttp2Transport(_output, quota, ResetGuard, _meter);
@@ -47,6 +54,8 @@ internal sealed class GrpcConnection : IDisposable
         {
             if (_isClosed) return Task.CompletedTask;
             _openStreams.Add(streamId, (call, ended));
+            if (!_isCheckingTimeouts) _timeouts.Change(TimeoutCheckInterval, TimeoutCheckInterval);
+            _isCheckingTimeouts = true;
         }
 
         return ended.Task;
@@ -87,7 +96,22 @@ internal sealed class GrpcConnection : IDisposable
             streamIds = [.. _openStreams.Keys];
         }
 
+        _timeouts.Dispose();
         foreach (int streamId in streamIds) EndStream(streamId);
+    }
+
+    private void CheckTimeouts()
+    {
+        GrpcCall[] calls;
+        using (_lock.Enter())
+        {
+            if (_isClosed) return;
+            calls = [.. _openStreams.Values.Select(static stream => stream.Call)];
+            _isCheckingTimeouts = calls.Length > 0;
+            if (!_isCheckingTimeouts) _timeouts.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        }
+
+        foreach (GrpcCall call in calls) call.CheckTimeout();
     }
 
     private void OnDataSent(int streamId, int bytes)

@@ -22,6 +22,11 @@ internal sealed record GrpcMethod(
     /// <summary>The name of the service and the method, such as <c>pinyon.v1.Cache/Get</c>.</summary>
     public string FullName { get; } = $"{Descriptor.Service.FullName}/{Descriptor.Name}";
 
+    /// <summary>
+    /// The field of the request that the method reads from <see cref="GrpcCall.Value"/> instead, or null.
+    /// </summary>
+    public FieldDescriptor? ValueField { get; init; }
+
     public int MaxRequestBytes => Permissions is null ? MaxAnonymousMessageBytes : MaxMessageBytes;
 }
 

@@ -17,13 +17,13 @@ internal sealed class GrpcRequestReader(RequestBodyReader bodies, BatchLimiter b
 {
     // Each message has a prefix:
     //   is compressed u8 | length u32
-    private const int PrefixLength = 5;
+    public const int PrefixLength = 5;
+
+    /// <summary>The bytes that a write may have in addition to its value, for its header and its prefixes.</summary>
+    public const int MaxOverheadBytes = 1 << 20;
 
     /// <summary>Ends an upload of tiny or empty messages, which would never reach the size limit.</summary>
     private const int MaxUploadMessages = 100_000;
-
-    /// <summary>The bytes that an upload may have in addition to its value, for its header and its prefixes.</summary>
-    private const int UploadOverheadBytes = 1 << 20;
 
     /// <summary>The maximum <see cref="RequestShape.ObjectBytes"/> of a message that is not a batch.</summary>
     private const int MaxObjectBytes = 16 << 10;
@@ -31,13 +31,13 @@ internal sealed class GrpcRequestReader(RequestBodyReader bodies, BatchLimiter b
     /// <summary>The maximum <see cref="RequestShape.ObjectBytes"/> of a batch.</summary>
     private const int MaxBatchObjectBytes = 8 << 20;
 
-    /// <summary>Fills <see cref="GrpcCall.Body"/> and <see cref="GrpcCall.Memory"/>.</summary>
+    /// <summary>Sets the body, the memory and the value of <paramref name="call"/>.</summary>
     /// <exception cref="ApiException">The request is malformed or too large.</exception>
     /// <exception cref="BadHttpRequestException">The request is too slow, or finds no memory in time.</exception>
     public async ValueTask ReadAsync(HttpContext context, GrpcCall call, GrpcMethod method)
     {
         // 1. Determine the request's length, so that it reserves no more memory than it needs.
-        int maxBytes = bodies.MaxBytes + UploadOverheadBytes;
+        int maxBytes = bodies.MaxBytes + MaxOverheadBytes;
         if (!method.Descriptor.IsClientStreaming)
         {
             maxBytes = PrefixLength + await PeekLengthAsync(context.Request.BodyReader, method);
@@ -71,8 +71,17 @@ internal sealed class GrpcRequestReader(RequestBodyReader bodies, BatchLimiter b
             _ => null,
         };
 
+        // 4. Give the messages to the library, without the value of a write.
+        ReadOnlyMemory<byte> messages = call.Body.Bytes;
+        if (method.ValueField is { } valueField)
+        {
+            var otherFields = new ByteWriter();
+            call.Value = ValueExtractor.Extract(call.Body.Bytes, valueField, otherFields);
+            messages = otherFields.WrittenMemory;
+        }
+
         context.Features.Set<IRequestBodyPipeFeature>(
-            new BufferedBody(PipeReader.Create(new ReadOnlySequence<byte>(call.Body.Bytes))));
+            new BufferedBody(PipeReader.Create(new ReadOnlySequence<byte>(messages))));
     }
 
     /// <summary>Creates the error for a value that is larger than <c>--max-body</c>.</summary>

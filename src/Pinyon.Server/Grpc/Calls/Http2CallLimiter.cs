@@ -17,6 +17,9 @@ internal sealed class Http2CallLimiter(int maxCalls)
     /// <summary>The maximum number of concurrent calls on one HTTP/2 connection.</summary>
     public const int MaxCallsPerConnection = 1_000;
 
+    /// <summary>The most calls that one connection starts before other connections get a turn.</summary>
+    public const int MaxBurstCalls = 32;
+
     private readonly int _maxCalls = maxCalls;
     private int _activeCalls;
     private int _connections;
@@ -43,6 +46,15 @@ internal sealed class Http2CallLimiter(int maxCalls)
         /// </summary>
         public bool HasPermit => Volatile.Read(ref limiter._activeCalls) < limiter._maxCalls
             || Volatile.Read(ref _activeCalls) < Math.Max(1, limiter._maxCalls / limiter._connections);
+
+        /// <summary>
+        /// How many calls a connection with a permit may start at once. A call is counted only when it runs, so the
+        /// bursts of all connections together take at most half of the free permits, or one call each.
+        /// </summary>
+        public int BurstCalls => Math.Clamp(
+            (limiter._maxCalls - Volatile.Read(ref limiter._activeCalls)) / (2 * Math.Max(limiter._connections, 1)),
+            1,
+            MaxBurstCalls);
 
         /// <summary>Waits until this connection may start another call. Only one caller may wait at a time.</summary>
         /// <exception cref="ConnectionAbortedException"><see cref="Abort"/> was called.</exception>

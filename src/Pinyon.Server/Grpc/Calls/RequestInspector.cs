@@ -26,18 +26,30 @@ internal static class RequestInspector
         long objectBytes = 0;
         while (!message.IsEmpty)
         {
-            FieldDescriptor field = ReadTag(ref message, type);
-            ulong number = ReadVarint(ref message, type);
-            objectBytes += BytesPerField;
+            FieldDescriptor field = ReadField(ref message, type, out ReadOnlySpan<byte> contents);
+            objectBytes += BytesPerField + InspectContents(contents, field);
             if (field.IsRepeated) keys++;
-            if (!HasLength(field)) continue;
-            if (number > (ulong)message.Length) throw Malformed(type);
-
-            objectBytes += InspectContents(message[..(int)number], field);
-            message = message[(int)number..];
         }
 
         return new RequestShape(keys, objectBytes);
+    }
+
+    /// <summary>Removes the first field from a message.</summary>
+    /// <param name="message">The remaining fields of the message.</param>
+    /// <param name="type">The type of the message.</param>
+    /// <param name="contents">The bytes of the field's string or message. They are empty for a number.</param>
+    /// <inheritdoc cref="Inspect" path="/exception"/>
+    public static FieldDescriptor ReadField(
+        scoped ref ReadOnlySpan<byte> message, MessageDescriptor type, out ReadOnlySpan<byte> contents)
+    {
+        FieldDescriptor field = ReadTag(ref message, type);
+        ulong number = ReadVarint(ref message, type);
+        ulong length = HasLength(field) ? number : 0;
+        if (length > (ulong)message.Length) throw Malformed(type);
+
+        contents = message[..(int)length];
+        message = message[(int)length..];
+        return field;
     }
 
     private static long InspectContents(ReadOnlySpan<byte> contents, FieldDescriptor field) => field.FieldType switch

@@ -5,13 +5,13 @@ using System.Runtime.CompilerServices;
 namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
-/// Wraps an HTTP/2 connection's input so that Kestrel sees new calls one at a time, and sees no more data once a rapid
-/// reset attack is detected. See docs/internals/decisions.md#kestrel-limits.
+/// Wraps an HTTP/2 connection's input so that Kestrel sees new calls in short bursts, and sees no more data once a
+/// rapid reset attack is detected. See docs/internals/decisions.md#kestrel-limits.
 /// </summary>
 /// <remarks>
 /// Kestrel queues every call to the thread pool as soon as it reads the call, and one read can contain a thousand
 /// calls. One connection could thus fill the thread pool's queue. This reader therefore yields its thread after each
-/// call, which gives other connections a turn. It also waits while the limit on concurrent calls is reached.
+/// burst, which gives other connections a turn. It also waits while the limit on concurrent calls is reached.
 /// </remarks>
 /// <param name="transport">The underlying connection.</param>
 /// <param name="callQuota">The connection's quota of concurrent calls.</param>
@@ -70,8 +70,15 @@ internal sealed class ThrottledHttp2Transport(
     {
         await Task.Yield();
         await callQuota.WaitAsync();
-        _scanner.PendingCallOffsets.Dequeue(); // Let Kestrel read the next call that was held back.
+        ReleaseBurst();
         return Expose(await _input.ReadAsync(cancellationToken));
+    }
+
+    /// <summary>Lets Kestrel read the next calls that have been held back.</summary>
+    private void ReleaseBurst()
+    {
+        Queue<long> calls = _scanner.PendingCallOffsets;
+        for (int i = Math.Min(callQuota.BurstCalls, calls.Count); i > 0; i--) calls.Dequeue();
     }
 
     private ReadResult Expose(ReadResult result)
@@ -81,9 +88,9 @@ internal sealed class ThrottledHttp2Transport(
         bool isClosed = resetGuard.IsClosed || meter?.IsEvicted is true;
         if (isClosed) return new ReadResult(default, isCanceled: false, isCompleted: true);
 
-        // Let Kestrel read the first new gRPC call immediately, unless earlier calls are still held back or the
+        // Let Kestrel read the first burst of new calls immediately, unless earlier calls are still held back or the
         // connection has reached its limit of concurrent calls. Any further calls are held back for later reads.
-        if (!_hasWithheldCalls && callQuota.HasPermit) _scanner.PendingCallOffsets.TryDequeue(out _);
+        if (!_hasWithheldCalls && callQuota.HasPermit) ReleaseBurst();
         _hasWithheldCalls = _scanner.PendingCallOffsets.TryPeek(out long next);
         _exposed = _hasWithheldCalls ? buffer.Slice(0, next - _consumed) : buffer;
         return _hasWithheldCalls ? new ReadResult(_exposed, result.IsCanceled, isCompleted: false) : result;

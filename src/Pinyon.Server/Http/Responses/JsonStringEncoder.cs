@@ -11,8 +11,14 @@ namespace Pinyon.Server.Http.Responses;
 /// </summary>
 internal static class JsonStringEncoder
 {
+    /// <summary>The length of the longest escape sequence, such as <c>\u001f</c>.</summary>
+    private const int MaxEscapeLength = 6;
+
     private static readonly SearchValues<byte> BytesToEscape = SearchValues.Create(
         [(byte)'"', (byte)'\\', .. Enumerable.Range(0, 0x20).Select(code => (byte)code)]);
+
+    /// <summary>The escape sequence of each byte up to the highest one in <see cref="BytesToEscape"/>.</summary>
+    private static readonly byte[][] Escapes = [.. Enumerable.Range(0, '\\' + 1).Select(CreateEscape)];
 
     /// <summary>Encodes text as a JSON string literal.</summary>
     /// <param name="text">UTF-8 text.</param>
@@ -45,14 +51,36 @@ internal static class JsonStringEncoder
     /// <param name="writer">The destination for the escaped bytes.</param>
     public static void Escape(ReadOnlySpan<byte> text, IBufferWriter<byte> writer)
     {
+        while (!text.IsEmpty)
+        {
+            Span<byte> free = writer.GetSpan(MaxEscapeLength);
+            int written = 0;
+            while (!text.IsEmpty && free.Length - written >= MaxEscapeLength)
+            {
+                ReadOnlySpan<byte> piece = text[..Math.Min(text.Length, free.Length - written)];
+                int next = piece.IndexOfAny(BytesToEscape);
+                if (next > 0) piece = piece[..next];
+                if (next == 0) piece = Escapes[text[0]];
+                piece.CopyTo(free[written..]);
+                written += piece.Length;
+                text = text[(next == 0 ? 1 : piece.Length)..];
+            }
+
+            writer.Advance(written);
+        }
+    }
+
+    /// <summary>Returns the number of bytes that <see cref="Escape"/> writes for a text.</summary>
+    public static long GetEscapedLength(ReadOnlySpan<byte> text)
+    {
+        long length = text.Length;
         for (int next = text.IndexOfAny(BytesToEscape); next >= 0; next = text.IndexOfAny(BytesToEscape))
         {
-            writer.Write(text[..next]);
-            writer.Write(Escape(text[next]));
+            length += Escapes[text[next]].Length - 1;
             text = text[(next + 1)..];
         }
 
-        writer.Write(text);
+        return length;
     }
 
     /// <summary>
@@ -78,13 +106,13 @@ internal static class JsonStringEncoder
         return 0;
     }
 
-    private static ReadOnlySpan<byte> Escape(byte code) => code switch
+    private static byte[] CreateEscape(int code) => Encoding.ASCII.GetBytes(code switch
     {
-        (byte)'"' => "\\\""u8,
-        (byte)'\\' => "\\\\"u8,
-        (byte)'\n' => "\\n"u8,
-        (byte)'\r' => "\\r"u8,
-        (byte)'\t' => "\\t"u8,
-        _ => Encoding.ASCII.GetBytes($"\\u{code:x4}"),
-    };
+        '"' => "\\\"",
+        '\\' => "\\\\",
+        '\n' => "\\n",
+        '\r' => "\\r",
+        '\t' => "\\t",
+        _ => $"\\u{code:x4}",
+    });
 }

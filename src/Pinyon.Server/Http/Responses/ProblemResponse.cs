@@ -19,7 +19,7 @@ internal sealed class ProblemResponse(ApiError error, string? detail = null)
 
     private const string RetryAfterSeconds = "1";
 
-    private static readonly byte[] Newline = [.. "\n"u8];
+    private static readonly ValueFraming Line = new(Prefix: default, Suffix: "\n"u8.ToArray());
 
     private readonly byte[] _body = JsonSerializer.SerializeToUtf8Bytes(
         new Problem
@@ -44,6 +44,6 @@ internal sealed class ProblemResponse(ApiError error, string? detail = null)
         response.StatusCode = error.Status;
         response.ContentType = MediaType;
         if (error.Status == StatusCodes.Status503ServiceUnavailable) response.Headers.RetryAfter = RetryAfterSeconds;
-        return ValueResponder.SendSmallValueAsync(response, prefix: default, _body, Newline);
+        return Line.WriteAsync(response, _body, _body.Length);
     }
 }

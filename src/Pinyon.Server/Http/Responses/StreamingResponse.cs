@@ -8,17 +8,18 @@ using Pinyon.Server.Http.Limits;
 namespace Pinyon.Server.Http.Responses;
 
 /// <summary>
-/// Streams a large value to an HTTP client in chunks. Each chunk is sent only after the client has accepted the
-/// previous one, so the value is never copied into memory as a whole.
+/// Sends values and JSON to HTTP clients in bounded memory. A value of up to 256 KB goes out in one write if its memory
+/// can be reserved. Any other value is streamed in chunks, each only after the client has accepted the previous one.
 /// </summary>
 /// <param name="time">The clock for the timeout that disconnects slow clients.</param>
-internal sealed class StreamingResponse(TimeProvider time)
+/// <param name="requestMemory">The budget of which the memory for large writes is a part, or null.</param>
+internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? requestMemory = null)
 {
-    /// <summary>
-    /// The size of the chunks in which a large value is streamed, in bytes. A value up to this size is sent in a single
-    /// write instead.
-    /// </summary>
-    public const int ChunkSize = 64 << 10;
+    /// <summary>The bytes that a response may write at once without a reservation.</summary>
+    private const int ChunkSize = MemoryBudget.MaxUncountedBytes;
+
+    /// <summary>Writes above <see cref="ChunkSize"/> may use one part in this many of the request memory.</summary>
+    private const int WriteMemoryDivisor = 8;
 
     /// <summary>
     /// The maximum number of concurrent responses that use large chunks and an enlarged socket send buffer. Unread data
@@ -26,6 +27,9 @@ internal sealed class StreamingResponse(TimeProvider time)
     /// and stall every connection.
     /// </summary>
     private const int MaxLargeBufferResponses = 128;
+
+    /// <summary>The length of the longest escaped value that is sent in one write.</summary>
+    private const int MaxEscapedLength = 2 * ValueBuffer.MaxValueLength;
 
     private const int SmallChunkSize = 16 << 10;
     private const int LargeSendBuffer = 256 << 10;
@@ -38,36 +42,45 @@ internal sealed class StreamingResponse(TimeProvider time)
     private static readonly JsonWriterOptions JsonOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
+    // No response waits for this budget, so slow readers that hold it only make the other responses use small writes.
+    private readonly MemoryBudget _largeWrites =
+        new((requestMemory?.MaxBytes ?? 0) / WriteMemoryDivisor, time, requestMemory);
+
     private int _activeResponses;
 
+    /// <summary>Creates the buffer into which one response's value is read. The caller must dispose it.</summary>
+    public ValueBuffer CreateBuffer() => new(_largeWrites);
+
     /// <summary>
-    /// Streams a value as the response body, and sets Content-Length if the length is known. The caller must have set
-    /// all other headers.
+    /// Sends a value as the response body, and sets Content-Length if the length is known. The caller must have set all
+    /// other headers.
     /// </summary>
     /// <param name="context">The HTTP request and response.</param>
-    /// <param name="entry">
-    /// The entry whose value is sent. Its stream is read to the end, and the caller disposes it.
-    /// </param>
-    /// <param name="prefix">The bytes to write before the value.</param>
-    /// <param name="suffix">The bytes to write after the value.</param>
-    /// <param name="escapeAsJson">True to escape the value as the contents of a JSON string.</param>
+    /// <param name="entry">The entry whose value is sent. The caller disposes its stream.</param>
+    /// <param name="buffer">The response's buffer, which may contain the entry's bytes.</param>
+    /// <param name="framing">What surrounds the value, and whether it is escaped.</param>
     /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
     /// <exception cref="Api.ApiException">A value to escape is not UTF-8. The response may have started.</exception>
-    public Task SendAsync(
-        HttpContext context,
-        CacheEntry entry,
-        ReadOnlyMemory<byte> prefix,
-        ReadOnlyMemory<byte> suffix,
-        bool escapeAsJson) =>
-        SendAsync(context, entry, entry.Length, prefix, suffix, escapeAsJson);
+    public Task SendAsync(HttpContext context, in CacheEntry entry, ValueBuffer buffer, ValueFraming framing) =>
+        SendAsync(context, entry, entry.Length, buffer, framing);
 
     /// <summary>
     /// Sends the next <paramref name="length"/> bytes of <paramref name="value"/> as the response body. The caller must
     /// have set all headers except Content-Length, and disposes the stream.
     /// </summary>
     /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
-    public Task SendAsync(HttpContext context, Stream value, long length) => SendAsync(
-        context, new CacheEntry { Stream = value }, length, prefix: default, suffix: default, escapeAsJson: false);
+    public async Task SendAsync(HttpContext context, Stream value, long length)
+    {
+        using ValueBuffer buffer = CreateBuffer();
+        await SendAsync(context, new CacheEntry { Stream = value }, length, buffer, ValueFraming.None);
+    }
+
+    /// <summary>Sends bytes that all clients share, always in chunks and within a timeout.</summary>
+    public async Task SendSharedAsync(HttpContext context, ReadOnlyMemory<byte> bytes)
+    {
+        using var buffer = new ValueBuffer();
+        await StreamAsync(context, new CacheEntry { Bytes = bytes }, bytes.Length, buffer, ValueFraming.None);
+    }
 
     /// <summary>
     /// Sends a large JSON response as it is serialized. Disconnects a client that reads too slowly, or that stalls
@@ -174,19 +187,45 @@ internal sealed class StreamingResponse(TimeProvider time)
         }
     }
 
-    private async Task SendAsync(
-        HttpContext context,
-        CacheEntry entry,
-        long length,
-        ReadOnlyMemory<byte> prefix,
-        ReadOnlyMemory<byte> suffix,
-        bool escapeAsJson)
+    private Task SendAsync(
+        HttpContext context, in CacheEntry entry, long length, ValueBuffer buffer, ValueFraming framing)
+    {
+        bool fits = length <= ValueBuffer.MaxValueLength && buffer.TryReserve((int)length);
+        if (fits && entry.Stream is null)
+        {
+            long encodedLength = framing.GetEncodedLength(entry.Bytes.Span);
+            if (encodedLength <= MaxEscapedLength && buffer.TryReserve((int)encodedLength))
+            {
+                return framing.WriteAsync(context.Response, entry.Bytes, encodedLength, buffer);
+            }
+        }
+        else if (fits && !HttpMethods.IsHead(context.Request.Method))
+        {
+            return ReadAndSendAsync(context, entry.Stream!, (int)length, buffer, framing);
+        }
+
+        return StreamAsync(context, entry, length, buffer, framing);
+    }
+
+    private async Task ReadAndSendAsync(
+        HttpContext context, Stream value, int length, ValueBuffer buffer, ValueFraming framing)
+    {
+        Memory<byte> bytes = buffer.Rent(length).AsMemory(0, length);
+        await value.ReadExactlyAsync(bytes, context.RequestAborted);
+        await value.DisposeAsync(); // A slow client must not keep the value pinned.
+        await SendAsync(context, new CacheEntry { Bytes = bytes }, length, buffer, framing);
+    }
+
+    private async Task StreamAsync(
+        HttpContext context, CacheEntry entry, long length, ValueBuffer buffer, ValueFraming framing)
     {
         // Set Content-Length only if the value is sent unescaped. The length after JSON escaping is not known in
         // advance, so such a response uses chunked transfer encoding.
-        if (!escapeAsJson) context.Response.ContentLength = prefix.Length + length + suffix.Length;
+        if (!framing.IsEscaped) context.Response.ContentLength = framing.Length + length;
         if (HttpMethods.IsHead(context.Request.Method)) return;
 
+        // The socket of a fast client can accept every chunk at once.
+        if (IoThreadLimits.MustLeaveToCopy(length)) await IoThread.LeaveAsync();
         using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(length), time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
         int activeResponses = Interlocked.Increment(ref _activeResponses);
@@ -196,17 +235,18 @@ internal sealed class StreamingResponse(TimeProvider time)
             if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, LargeSendBuffer);
             int chunkSize = usesLargeBuffers ? ChunkSize : SmallChunkSize;
             PipeWriter writer = context.Response.BodyWriter;
-            if (escapeAsJson)
+            if (framing.IsEscaped)
             {
-                await WriteEscapedAsync(writer, prefix, entry, chunkSize, linked.Token);
+                await WriteEscapedAsync(writer, framing.Prefix, entry, chunkSize, linked.Token);
             }
             else
             {
-                writer.Write(prefix.Span);
+                if (usesLargeBuffers && buffer.TryReserve(LargeSendBuffer)) chunkSize = LargeSendBuffer;
+                writer.Write(framing.Prefix.Span);
                 await WriteBytesAsync(writer, entry, length, chunkSize, linked.Token);
             }
 
-            writer.Write(suffix.Span);
+            writer.Write(framing.Suffix.Span);
             await writer.FlushAsync(linked.Token);
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
@@ -238,13 +278,22 @@ internal sealed class StreamingResponse(TimeProvider time)
     private static async Task WriteBytesAsync(
         PipeWriter writer, CacheEntry entry, long length, int chunkSize, CancellationToken cancellationToken)
     {
+        // The first chunk is short, because Kestrel copies again what is written before the response has started.
+        long flushAt = SmallChunkSize;
         for (long offset = 0; offset < length;)
         {
-            int size = (int)Math.Min(chunkSize, length - offset);
-            int count = await ReadAsync(entry, offset, writer.GetMemory(size)[..size], cancellationToken);
-            writer.Advance(count);
+            // A longer buffer would come from a shared pool that retains many of them.
+            int size = (int)Math.Min(ChunkSize, Math.Min(flushAt, length) - offset);
+            for (Memory<byte> free = writer.GetMemory(size)[..size]; !free.IsEmpty;)
+            {
+                free = free[await ReadAsync(entry, offset + size - free.Length, free, cancellationToken)..];
+            }
+
+            writer.Advance(size);
+            offset += size;
+            if (offset < flushAt) continue;
             await writer.FlushAsync(cancellationToken);
-            offset += count;
+            flushAt += chunkSize;
         }
     }
 

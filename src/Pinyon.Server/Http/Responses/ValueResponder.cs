@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.IO.Pipelines;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Values;
 
@@ -16,6 +14,8 @@ namespace Pinyon.Server.Http.Responses;
 internal sealed class ValueResponder(
     StreamingResponse streaming, string contentType, byte[]? prefix = null, byte[]? suffix = null)
 {
+    private readonly ValueFraming _framing = new(prefix, suffix);
+
     /// <summary>
     /// Responds with the value of the key that the <c>key</c> query parameter names, as in <c>?key=pine</c>.
     /// </summary>
@@ -30,7 +30,8 @@ internal sealed class ValueResponder(
     /// </summary>
     public async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
-        if (await group.GetAsync(key, load: true, context.RequestAborted) is not { } entry)
+        using ValueBuffer buffer = streaming.CreateBuffer();
+        if (await group.GetAsync(key, load: true, buffer, context.RequestAborted) is not { } entry)
         {
             context.Response.Headers.CacheControl = "no-store";
             await HttpResponses.WriteErrorAsync(context, RequestError.NotFound($"{key} not exist"));
@@ -38,16 +39,15 @@ internal sealed class ValueResponder(
         }
 
         await using Stream? stream = entry.Stream;
-        await SendAsync(context, entry);
+        WriteCacheHeaders(context.Response, entry.CacheStatus);
+        await SendAsync(context, entry, buffer);
     }
 
-    public Task SendAsync(HttpContext context, in CacheEntry entry)
+    /// <summary>Responds with a value that has not been read from the cache.</summary>
+    public async Task SendAsync(HttpContext context, ReadOnlyMemory<byte> value)
     {
-        context.Response.ContentType = contentType;
-        WriteCacheHeaders(context.Response, entry.CacheStatus);
-        return entry.Length > StreamingResponse.ChunkSize
-            ? streaming.SendAsync(context, entry, prefix, suffix, escapeAsJson: false)
-            : SendSmallValueAsync(context.Response, prefix, entry.Bytes, suffix);
+        using ValueBuffer buffer = streaming.CreateBuffer();
+        await SendAsync(context, new CacheEntry { Bytes = value }, buffer);
     }
 
     /// <summary>Marks a stale value as RFC 9211 describes, and forbids other caches to store a private value.</summary>
@@ -60,21 +60,9 @@ internal sealed class ValueResponder(
         response.Headers["Cache-Status"] = $"Pinyon; {handling}; ttl=-{status.StaleSeconds}; detail=stale-if-error";
     }
 
-    /// <summary>
-    /// Sends a response body that consists of a prefix, a small value and a suffix, in a single flush.
-    /// </summary>
-    public static async Task SendSmallValueAsync(
-        HttpResponse response, ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> value, ReadOnlyMemory<byte> suffix)
+    private Task SendAsync(HttpContext context, in CacheEntry entry, ValueBuffer buffer)
     {
-        response.ContentLength = prefix.Length + value.Length + suffix.Length;
-
-        // Start the response first, because Kestrel makes an extra copy of any body bytes written before the headers.
-        // No cancellation token is needed here or for the flush: both complete when the connection closes.
-        await response.StartAsync(CancellationToken.None);
-        PipeWriter writer = response.BodyWriter;
-        if (!prefix.IsEmpty) writer.Write(prefix.Span);
-        writer.Write(value.Span);
-        if (!suffix.IsEmpty) writer.Write(suffix.Span);
-        await writer.FlushAsync(CancellationToken.None);
+        context.Response.ContentType = contentType;
+        return streaming.SendAsync(context, entry, buffer, _framing);
     }
 }

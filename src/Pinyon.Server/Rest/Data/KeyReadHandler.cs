@@ -30,15 +30,9 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         $"The key has no entry, and you hold its lease. Send this {RestHeaders.Lease} header with your PUT.");
 
     /// <summary>Handles GET and HEAD of a value. A plain GET is the server's most frequent request.</summary>
-    public Task GetAsync(RestRequest request)
-    {
-        if (!IsPlainGet(request)) return GetWithOptionsAsync(request);
-
-        ValueTask<CacheEntry?> read = request.ServedGroup.GetAsync(request.Key, load: true, request.Aborted);
-        return read.IsCompletedSuccessfully
-            ? SendAsync(request.Context, read.Result)
-            : WaitAndSendAsync(request.Context, read);
-    }
+    public Task GetAsync(RestRequest request) => IsPlainGet(request)
+        ? GetAsync(request.Context, request.ServedGroup, request.Key)
+        : GetWithOptionsAsync(request);
 
     public static async Task ExplainAsync(RestRequest request)
     {
@@ -73,26 +67,19 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         return optionHeaders == 0 && request.Query.IsEmpty && http.Method is "GET";
     }
 
-    private async Task WaitAndSendAsync(HttpContext context, ValueTask<CacheEntry?> read) =>
-        await SendAsync(context, await read);
-
-    private Task SendAsync(HttpContext context, in CacheEntry? found)
+    private async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
-        if (found is not { } entry) return SendNotFoundAsync(context);
-        if (entry.Stream is not null || entry.Length > StreamingResponse.ChunkSize)
+        using ValueBuffer buffer = streaming.CreateBuffer();
+        if (await group.GetAsync(key, load: true, buffer, context.RequestAborted) is not { } entry)
         {
-            return SendLargeAsync(context, entry);
+            await SendNotFoundAsync(context);
+            return;
         }
 
+        await using Stream? stream = entry.Stream;
         WriteVersionHeaders(context.Response, entry.Version, entry.TimeToLive, entry.CacheStatus);
         WriteContentHeaders(context, entry.ContentType, entry.Flags);
-        return ValueResponder.SendSmallValueAsync(context.Response, prefix: default, entry.Bytes, suffix: default);
-    }
-
-    private async Task SendLargeAsync(HttpContext context, CacheEntry entry)
-    {
-        await using var value = new CacheEntryStream(entry);
-        await SendAsync(context, value, conditions: default, range: null);
+        await streaming.SendAsync(context, entry, buffer, ValueFraming.None);
     }
 
     private async Task GetWithOptionsAsync(RestRequest request)

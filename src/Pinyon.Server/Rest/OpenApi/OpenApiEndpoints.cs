@@ -23,8 +23,8 @@ internal sealed class OpenApiEndpoints(
 
     private async Task SendAsync(RestRequest request)
     {
-        using var document = new MemoryStream(await _document.Value, writable: false);
+        byte[] document = await _document.Value;
         request.Context.Response.ContentType = "application/json; charset=utf-8";
-        await streaming.SendAsync(request.Context, document, document.Length);
+        await streaming.SendSharedAsync(request.Context, document);
     }
 }

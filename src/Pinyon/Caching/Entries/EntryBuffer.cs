@@ -31,12 +31,15 @@ internal ref struct EntryBuffer : IEntrySink
     /// <param name="scratch">At least <see cref="EntryPrefix.MaxLength"/> bytes.</param>
     public EntryBuffer(Span<byte> scratch) => _scratch = scratch;
 
+    /// <summary>Supplies <see cref="Array"/>, which is otherwise a new one.</summary>
+    public ValueBuffer? Pooled { private get; init; }
+
     public static bool AllowsTruncation => true;
 
     /// <summary>The number of stored bytes that precede the prefix. Only a near cache has such bytes.</summary>
     public int PrefixOffset { get; set; }
 
-    /// <summary>The new array with the <see cref="Stored"/> bytes, unless the caller has supplied memory.</summary>
+    /// <summary>The array with the <see cref="Stored"/> bytes, unless a writer or a span has supplied memory.</summary>
     public byte[]? Array { get; private set; }
 
     public readonly EntryInfo Info => _info;
@@ -65,8 +68,8 @@ internal ref struct EntryBuffer : IEntrySink
         int maxValueOffset = PrefixOffset + (info.IsMarked ? EntryPrefix.MaxLength : 0);
         int length = info.Length - maxValueOffset <= _maxLength ? (int)info.Length : maxValueOffset;
         if (_writer is not null) return _stored = _writer.GetSpan(length)[..length];
-        Array = length == 0 ? [] : ByteArrays.Allocate(length);
-        return _stored = Array;
+        Array = length == 0 ? [] : Pooled?.Rent(length) ?? ByteArrays.Allocate(length);
+        return _stored = new Span<byte>(Array, 0, length);
     }
 
     public void Commit(scoped in EntryInfo info) => _info = info;

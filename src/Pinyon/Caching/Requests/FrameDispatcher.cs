@@ -39,22 +39,22 @@ internal sealed class FrameDispatcher(RequestRouter router, RequestRecorder reco
         return router.RouteAsync(router.CreateRequest(operation, [item], streams), convert, token);
     }
 
-    /// <summary>Executes one operation on the items with the given indexes.</summary>
+    /// <summary>Executes one operation on the items with the given indexes, and measures it as one request.</summary>
     public ValueTask<ForwardResult> SendBatchAsync(
         PeerOperation operation, BatchItem[] items, List<int> indexes, Deadline deadline, CancellationToken token)
     {
-        bool isRead = operation.IsNearCacheable();
-        if (isRead) router.LocalGroup.Counters.Gets.Add(indexes.Count);
-        PeerOperation measured = isRead ? PeerOperation.Get : operation;
+        PeerOperation measured = operation.IsNearCacheable() ? PeerOperation.Get : operation;
         return node.Meter.StartRequest(measured, router.LocalGroup.Name, "_many") is { } watch
             ? watch.CompleteAsync(ForwardAsync(operation, items, indexes, deadline, token), ResultTags.ForForward)
             : ForwardAsync(operation, items, indexes, deadline, token);
     }
 
+    /// <summary>Works like <see cref="SendBatchAsync"/>, for a part of a request that the caller measures.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<ForwardResult> ForwardAsync(
+    public async ValueTask<ForwardResult> ForwardAsync(
         PeerOperation operation, BatchItem[] items, List<int> indexes, Deadline deadline, CancellationToken token)
     {
+        if (operation.IsNearCacheable()) router.LocalGroup.Counters.Gets.Add(indexes.Count);
         var framed = new FramedCall(router, operation, items, indexes) { Deadline = deadline, Token = token };
         bool readsNearCache = router.LocalGroup.NearCache is not null && operation.IsNearCacheable();
         bool isFramed = UsesFrames(operation, indexes.Count) && framed.TryStart(readsNearCache);

@@ -32,6 +32,19 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     }
 
     /// <summary>
+    /// Reads a string for a response. A value in this node's store or near cache is copied into
+    /// <paramref name="buffer"/> if that can reserve its length. Any other large value is returned as a stream.
+    /// </summary>
+    public ValueTask<CacheEntry?> OpenAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token)
+    {
+        ItemMapper.ThrowIfEmpty(key);
+        key = key.WithSlot(_group.SlotMapping);
+        return node.Meter.StartRequest(load ? "get" : "get_if_present", _group.Name) is { } watch
+            ? watch.CompleteAsync(OpenCoreAsync(key, load, buffer, token), ResultTags.ForEntry)
+            : OpenCoreAsync(key, load, buffer, token);
+    }
+
+    /// <summary>
     /// Reads one key into a buffer writer, and loads the key if it is missing. Allocates nothing if the value is small
     /// and is in this node's store or near cache.
     /// </summary>
@@ -86,6 +99,25 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
         LocalReadStatus status = _local.Read(key, load, ref buffer, out EntryHeader entry);
         if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
         return CompleteAsync(status, key, load, streams, options, cancellationToken);
+    }
+
+    private ValueTask<CacheEntry?> OpenCoreAsync(
+        in CacheKey key, bool load, ValueBuffer pooled, CancellationToken token)
+    {
+        var buffer = new EntryBuffer(LocalAccessor.MaxCopiedLength) { Pooled = pooled };
+        LocalReadStatus status = _local.Read(key, load, ref buffer, out EntryHeader entry);
+
+        // A lookup that finds too long a value counts nothing, and reveals how much memory a second one needs.
+        bool isMedium = entry.Length is > LocalAccessor.MaxCopiedLength and <= ValueBuffer.MaxValueLength;
+        if (isMedium && status is LocalReadStatus.NeedsRequest && pooled.TryReserve(entry.Length))
+        {
+            buffer = new EntryBuffer(entry.Length) { Pooled = pooled };
+            status = _local.Read(key, load, ref buffer, out entry);
+        }
+
+        if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
+        pooled.ReturnArray();
+        return CompleteAsync(status, key, load, streams: true, options: null, token);
     }
 
     // Not inlined, so that a hit does not clear the stack space of a request.

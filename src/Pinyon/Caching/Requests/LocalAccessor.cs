@@ -124,14 +124,26 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
             FailureMapper.ResolveStatus(new ItemOutcome(refused.Result)).Error;
     }
 
+    /// <summary>Applies a set, delete or update of a string, if nothing has to be awaited.</summary>
+    /// <returns>False if the write must be made asynchronously. Nothing has then changed.</returns>
+    public bool TryWrite(PeerOperation operation, in PeerItem item, out ItemOutcome outcome)
+    {
+        outcome = default;
+        if (!IsSupported(operation, item)) return false;
+
+        PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
+        var write = new KeyWrite(operation, slotted);
+        if (!TryWrite(ref write)) return false;
+        outcome = FailureMapper.ResolveStatus(new ItemOutcome(write.Result));
+        return true;
+    }
+
     /// <summary>Starts a set, delete or update of a string that has to await nothing but the key's replicas.</summary>
     /// <returns>False if the write needs a request. Nothing has then changed.</returns>
     public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> completion)
     {
         completion = default;
-        bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
-        if (!isSupported || item is not { Stream: null, Type: EntryType.String }) return false;
-        if (!item.Tags.IsDefaultOrEmpty && !group.Watermarks.Prepared.IsEmpty) return false;
+        if (!IsSupported(operation, item)) return false;
 
         PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
         var write = new KeyWrite(operation, slotted);
@@ -145,6 +157,13 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     {
         if (entry.State is not EntryState.Found) return LocalReadStatus.Miss;
         return entry.Type is EntryType.String ? LocalReadStatus.Hit : LocalReadStatus.WrongType;
+    }
+
+    private bool IsSupported(PeerOperation operation, in PeerItem item)
+    {
+        bool isPlainWrite = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
+        if (!isPlainWrite || item is not { Stream: null, Type: EntryType.String }) return false;
+        return item.Tags.IsDefaultOrEmpty || group.Watermarks.Prepared.IsEmpty;
     }
 
     private KeySpan WithSlot(EntryKey key) => new(key, GetSlot(key.Bytes));

@@ -78,6 +78,10 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     public ValueTask<CacheEntry?> OpenAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
         _getter.GetAsync(key, load, streams: true, options: null, cancellationToken);
 
+    /// <inheritdoc cref="KeyGetter.OpenAsync"/>
+    public ValueTask<CacheEntry?> OpenIntoAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token) =>
+        _getter.OpenAsync(key, load, buffer, token);
+
     /// <summary>Works like <see cref="OpenAsync"/>, but never loads, and also returns an encoded collection.</summary>
     public ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
         router.Frames.SendAsync(

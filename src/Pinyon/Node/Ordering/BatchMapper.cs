@@ -1,11 +1,19 @@
+using Pinyon.Diagnostics;
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Requests;
 
 namespace Pinyon.Ordering;
 
-/// <summary>Maps the batch methods of <see cref="CacheGroup"/> to an <see cref="OrderedBatch"/>.</summary>
-internal sealed class BatchMapper(RequestRouter router)
+/// <summary>Executes the batch methods of <see cref="CacheGroup"/>.</summary>
+/// <remarks>
+/// As in a Redis pipeline, the items run one after another for as long as none has to wait. The first item that does,
+/// and all later ones, form an <see cref="OrderedBatch"/>. A batch of local keys therefore needs no rounds.
+/// </remarks>
+internal sealed class BatchMapper(RequestRouter router, NodeContext node)
 {
+    private delegate T ResultMapper<out T>(in CacheKey key, in ItemOutcome outcome);
+
     /// <summary>Reads or loads keys, and omits the values that exceed <paramref name="maxBytes"/>.</summary>
     /// <param name="keys">The keys to read.</param>
     /// <param name="maxBytes">The maximum total length of the returned values.</param>
@@ -14,36 +22,113 @@ internal sealed class BatchMapper(RequestRouter router)
         IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(maxBytes);
-        var batch = new OrderedBatch(router, keys.Count, maxBytes);
-        foreach (CacheKey key in keys) batch.Add(PeerOperation.Load, ItemMapper.ToItem(key));
-        await batch.RunAsync(cancellationToken);
-        return [.. keys.Select((key, i) => ToGetResult(key, batch[i]))];
+        for (int i = 0; i < keys.Count; i++) ItemMapper.ThrowIfEmpty(keys[i]);
+        return await (StartMeasurement(PeerOperation.Get, keys.Count) is { } watch
+            ? watch.CompleteAsync(ReadCoreAsync(keys, maxBytes, cancellationToken), all => Tag(all, one => one.Error))
+            : ReadCoreAsync(keys, maxBytes, cancellationToken));
     }
 
     /// <summary>Stores the items' values, and returns one result for each item.</summary>
     public async ValueTask<IReadOnlyList<BatchSetResult>> WriteAsync(
-        PeerItem[] items, CancellationToken cancellationToken)
-    {
-        var batch = new OrderedBatch(router, items.Length);
-        foreach (PeerItem item in items) batch.Add(PeerOperation.Set, item);
-        await batch.RunAsync(cancellationToken);
-        return [.. items.Select((item, i) => ToSetResult(item.Key, batch[i]))];
-    }
+        PeerItem[] items, CancellationToken cancellationToken) =>
+        await WriteAsync(PeerOperation.Set, items, ToSetResult, static result => result.Error, cancellationToken);
 
     /// <summary>Removes the entries of the keys, and returns one result for each key.</summary>
     public async ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken)
     {
-        var batch = new OrderedBatch(router, keys.Count);
-        foreach (CacheKey key in keys) batch.Add(PeerOperation.Delete, ItemMapper.ToItem(key));
+        PeerItem[] items = [.. keys.Select(ItemMapper.ToItem)];
+        return await WriteAsync(
+            PeerOperation.Delete, items, ToRemoveResult, static result => result.Error, cancellationToken);
+    }
+
+    /// <summary>Returns the result tag of a batch: its first failure, or "done".</summary>
+    private static string Tag<T>(T[] results, Func<T, CacheException?> getError) =>
+        results.Select(getError).FirstOrDefault(static error => error is not null) is { } first
+            ? SnakeCase<CacheFailure>.Of(first.Failure)
+            : RequestMeasurement.Done;
+
+    // A long batch lets other work run, and stops early if its caller has cancelled.
+    private static async ValueTask YieldAsync(CancellationToken cancellationToken)
+    {
+        if (await RequestTimeSlice.YieldAsync(cancellationToken)) cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    private RequestMeasurement? StartMeasurement(PeerOperation operation, int count) =>
+        count == 0 ? null : node.Meter.StartRequest(operation, router.LocalGroup.Name, "_many");
+
+    private async ValueTask<BatchGetResult[]> ReadCoreAsync(
+        IReadOnlyList<CacheKey> keys, long freeBytes, CancellationToken cancellationToken)
+    {
+        // 1. Read the leading keys that need no request. As in a round, each gets an equal share of the free bytes.
+        var results = new BatchGetResult[keys.Count];
+        int first = 0;
+        while (first < results.Length && TryRead(keys[first], freeBytes / (results.Length - first), out results[first]))
+        {
+            if (freeBytes != long.MaxValue) freeBytes -= results[first].Entry?.Length ?? 0;
+            if (++first % RequestTimeSlice.ItemsPerYield == 0) await YieldAsync(cancellationToken);
+        }
+
+        if (first == results.Length) return results;
+
+        // 2. Read the other keys in rounds.
+        var batch = new OrderedBatch(router, results.Length - first, freeBytes) { IsMeasuredByCaller = true };
+        for (int i = first; i < results.Length; i++) batch.Add(PeerOperation.Load, new PeerItem(keys[i]));
         await batch.RunAsync(cancellationToken);
-        return [.. keys.Select((key, i) => new BatchRemoveResult
+        for (int i = first; i < results.Length; i++) results[i] = ToGetResult(keys[i], batch[i - first]);
+        return results;
+    }
+
+    private bool TryRead(in CacheKey key, long maxLength, out BatchGetResult result)
+    {
+        result = default;
+        if (!router.Local.IsOpen) return false;
+
+        var buffer = new EntryBuffer(int.CreateSaturating(maxLength));
+        CacheKey slotted = key.WithSlot(router.LocalGroup.SlotMapping);
+        LocalReadStatus status = router.Local.Read(slotted, load: true, ref buffer, out EntryHeader entry);
+        result = new BatchGetResult
         {
             Key = key,
-            IsRemoved = batch[i].IsRemoved,
-            Error = batch[i].Error,
-        })];
+            Entry = status is LocalReadStatus.Hit ? ItemMapper.ToEntry(entry, buffer) : null,
+            Error = status is LocalReadStatus.WrongType ? FailureMapper.CreateWrongTypeException() : null,
+        };
+        return status is not LocalReadStatus.NeedsRequest;
     }
+
+    private ValueTask<T[]> WriteAsync<T>(
+        PeerOperation operation,
+        PeerItem[] items,
+        ResultMapper<T> toResult,
+        Func<T, CacheException?> getError,
+        CancellationToken token) => StartMeasurement(operation, items.Length) is { } watch
+            ? watch.CompleteAsync(WriteCoreAsync(operation, items, toResult, token), all => Tag(all, getError))
+            : WriteCoreAsync(operation, items, toResult, token);
+
+    private async ValueTask<T[]> WriteCoreAsync<T>(
+        PeerOperation operation, PeerItem[] items, ResultMapper<T> toResult, CancellationToken cancellationToken)
+    {
+        // 1. Apply the leading writes that need no request.
+        var results = new T[items.Length];
+        int first = 0;
+        while (first < items.Length && router.Local.TryWrite(operation, items[first], out ItemOutcome outcome))
+        {
+            results[first] = toResult(items[first].Key, outcome);
+            if (++first % RequestTimeSlice.ItemsPerYield == 0) await YieldAsync(cancellationToken);
+        }
+
+        if (first == items.Length) return results;
+
+        // 2. Send the other writes in rounds.
+        var batch = new OrderedBatch(router, items.Length - first) { IsMeasuredByCaller = true };
+        for (int i = first; i < items.Length; i++) batch.Add(operation, items[i]);
+        await batch.RunAsync(cancellationToken);
+        for (int i = first; i < items.Length; i++) results[i] = toResult(items[i].Key, batch[i - first]);
+        return results;
+    }
+
+    private static BatchRemoveResult ToRemoveResult(in CacheKey key, in ItemOutcome outcome) =>
+        new() { Key = key, IsRemoved = outcome.IsRemoved, Error = outcome.Error };
 
     private static BatchGetResult ToGetResult(in CacheKey key, in ItemOutcome outcome)
     {

@@ -41,6 +41,9 @@ internal sealed class OrderedBatch(
     /// <summary>Whether a read that misses is held, so that the caller can wait for a value and read again.</summary>
     public bool HoldsMisses { get; init; }
 
+    /// <summary>Whether the caller measures the batch as one request. Otherwise each lane of a round is one.</summary>
+    public bool IsMeasuredByCaller { get; init; }
+
     /// <summary>Whether all operations take effect in order, apart from consecutive gets and loads.</summary>
     public bool IsSequential { get; init; }
 
@@ -273,6 +276,11 @@ internal sealed class OrderedBatch(
     private ValueTask<ForwardResult> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken)
     {
         if (lane.Operation is PeerOperation.ControlTransaction) return RunTransactionsAsync(lane);
+        if (IsMeasuredByCaller)
+        {
+            return router.Frames.ForwardAsync(lane.Operation, _items, lane.Indexes, deadline, cancellationToken);
+        }
+
         return lane.Operation.Has(OperationTraits.EndsWithClient) && Disconnected.CanBeCanceled
             ? SendWhileConnectedAsync(lane, deadline)
             : router.Frames.SendBatchAsync(lane.Operation, _items, lane.Indexes, deadline, cancellationToken);
