@@ -54,7 +54,7 @@ public sealed class LoaderTests
         HttpResponseMessage answer = await cluster.GetAsync(cluster.Nodes[0], "_geecache/users/Ann");
 
         answer.StatusCode.ShouldBe(HttpStatusCode.BadGateway);
-        (await TextAsync(answer)).ShouldBe("The value could not be loaded.\n");
+        (await TextAsync(answer)).ShouldBe("The value could not be loaded. The request to the origin failed.\n");
         await cluster.Nodes[0].Process.LineAsync(
             "The request to the origin failed: ", TestContext.Current.CancellationToken);
         await cluster.ShouldAnswerAsync();

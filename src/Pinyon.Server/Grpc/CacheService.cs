@@ -396,6 +396,7 @@ internal sealed class CacheService(
     {
         if (failure is null) return null;
         errors.Log(failure);
-        return ToKeyError(classify(failure.Failure));
+        ApiError error = classify(failure.Failure);
+        return ToKeyError(error with { Message = error.Explain(failure) });
     }
 }

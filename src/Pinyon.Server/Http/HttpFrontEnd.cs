@@ -181,7 +181,7 @@ internal sealed partial class HttpFrontEnd(
             ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
             : LogLevel.Warning;
         LogFailed(logger, level, context.Request.Method, cacheException.Message);
-        return RequestError.From(error, error.Message);
+        return RequestError.From(error, error.Explain(cacheException));
     }
 
     [LoggerMessage(1, LogLevel.Error, "A client's HTTP {Method} request failed with an unexpected exception.")]

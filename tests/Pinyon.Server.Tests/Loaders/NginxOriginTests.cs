@@ -104,6 +104,9 @@ public sealed class NginxOriginTests : IAsyncLifetime
         await server.InitializeAsync();
         using var client = new HttpClient { BaseAddress = new Uri(server.App.Urls.First()) };
 
+        (await GetAsync("groups/g/keys/forbidden")).ShouldContain("403 Forbidden");
+        (await GetAsync("groups/g/keys/limited")).ShouldContain("429 Too Many Requests");
+        (await GetAsync("groups/g/keys/cats/large.txt")).ShouldContain("max-value-size");
         using var keys = new StringContent("""{"keys": ["forbidden"]}""", null, "application/json");
         HttpResponseMessage batch = await client.PostAsync("/v1/groups/g/batch/get", keys, Cancellation);
         (await batch.Content.ReadAsStringAsync(Cancellation)).ShouldContain("403 Forbidden");
