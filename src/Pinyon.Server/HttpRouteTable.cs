@@ -46,15 +46,20 @@ internal sealed class HttpRouteTable
         HttpRoute sdcsPaths = new("sdcs/", (context, path, _) => sdcs.HandleAsync(context, path, otherRoutes: []))
         {
             Group = PinyonNodeOptions.DefaultGroup,
+            IsBrief = true,
         };
-        HttpRoute documentsRoot = new("", documents.HandleAsync) { Group = PinyonNodeOptions.DefaultGroup };
-        HttpRoute geeApi = new("api", gee.GetByQueryAsync) { IsReadOnly = true, Group = options.ApiGroup };
-        HttpRoute geePaths = new("_geecache/", gee.GetByPathAsync) { IsReadOnly = true, IsPerGroup = true };
-        HttpRoute pythonPaths = new("cache/", python.GetAsync) { IsReadOnly = true, IsPerGroup = true };
+        HttpRoute documentsRoot = Brief(new("", documents.HandleAsync) { Group = PinyonNodeOptions.DefaultGroup });
+        HttpRoute geeApi = Brief(new("api", gee.GetByQueryAsync) { IsReadOnly = true, Group = options.ApiGroup });
+        HttpRoute geePaths = Brief(new("_geecache/", gee.GetByPathAsync) { IsReadOnly = true, IsPerGroup = true });
+        HttpRoute pythonPaths = Brief(new("cache/", python.GetAsync) { IsReadOnly = true, IsPerGroup = true });
         HttpRoute homePage = new("", RedirectToDashboardAsync) { Access = RouteAccess.Anonymous };
         HttpRoute[] endpoints =
         [
-            new(ProblemResponse.PathPrefix, rest.HandleAsync) { Access = RouteAccess.PerOperation },
+            new(ProblemResponse.PathPrefix, rest.HandleAsync)
+            {
+                Access = RouteAccess.PerOperation,
+                IsBrief = true, // Each operation decides again.
+            },
             .. adminRoutes.All,
             sdcsPaths with { Path = "sdcs" },
             sdcsPaths,
@@ -64,8 +69,8 @@ internal sealed class HttpRouteTable
             documentsRoot with { Path = "documents/" },
             .. WithPrefixedAliases(
                 "spring/",
-                new("api/get", spring.GetAsync) { IsReadOnly = true, Group = options.ApiGroup },
-                new("api/set", spring.SetAsync) { Access = RouteAccess.Write, Group = options.ApiGroup },
+                Brief(new("api/get", spring.GetAsync) { IsReadOnly = true, Group = options.ApiGroup }),
+                Brief(new("api/set", spring.SetAsync) { Access = RouteAccess.Write, Group = options.ApiGroup }),
                 new("setpeer", spring.SetPeerAsync) { Access = RouteAccess.Write }),
             geePaths with { Path = options.GeecachePath },
             pythonPaths with { Path = options.PythonPath },
@@ -101,6 +106,8 @@ internal sealed class HttpRouteTable
         context.Response.Redirect("./ui/"); // A relative URL also works behind a proxy's path prefix.
         return Task.CompletedTask;
     }
+
+    private static HttpRoute Brief(HttpRoute route) => route with { IsBrief = true };
 
     private static HttpRoute[] WithPrefixedAliases(string prefix, params HttpRoute[] routes) =>
         [.. routes, .. routes.Select(route => route with { Path = prefix + route.Path })];

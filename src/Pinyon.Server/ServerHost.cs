@@ -12,6 +12,7 @@ using Pinyon.Server.Grpc;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
+using Pinyon.Server.Http.Transport;
 using Pinyon.Server.Logging;
 using Pinyon.Server.Membership;
 using Pinyon.Server.Resp;
@@ -139,10 +140,7 @@ internal static class ServerHost
             logger,
             access,
             HostFilter.Create(listener.Address, access.IsEnabled, options.HttpSecurity.AllowedHosts),
-            options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)])
-        {
-            ClientLoads = services.GetRequiredService<PinyonNode>().Api.ClientLoads,
-        };
+            options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)]);
 
         static bool IsAcceptedBy(BindAddress listener, ConnectionInfo connection) =>
             listener.CollidesWith(new BindAddress(connection.LocalIpAddress!, connection.LocalPort));
@@ -340,6 +338,8 @@ internal static class ServerHost
             listen.UseConnectionPermits();
             kestrel.ApplicationServices.GetService<HttpsCertificateProvider>()?.ConfigureEndpoint(listen);
             listen.UseHalfCloseSupport(); // Add this after TLS, because it has to wrap the decrypted stream.
+            ClientUsageMeter.Use(listen, "http");
+            IoThreadListenerFactory.UseIoThread(listen);
         }
     }
 }

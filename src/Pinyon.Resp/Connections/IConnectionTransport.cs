@@ -9,7 +9,7 @@ namespace Pinyon.Resp.Connections;
 internal interface IConnectionTransport : IDisposable
 {
     /// <summary>The result of <see cref="Receive"/> or <see cref="Send"/> when that direction has ended.</summary>
-    const int Ended = -1;
+    const int Ended = EpollSocket.Ended;
 
     EndPoint? RemoteEndPoint { get; }
 

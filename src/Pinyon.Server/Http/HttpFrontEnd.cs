@@ -33,9 +33,6 @@ internal sealed partial class HttpFrontEnd(
         "This request changes data, and another web site may have caused it. Send it with a program such as curl, "
         + "without a Referer header, or from a browser over HTTPS or to localhost.";
 
-    /// <summary>Counts each client's requests for cached data.</summary>
-    public ClientLoadTable? ClientLoads { get; init; }
-
     /// <summary>Handles one HTTP request, including any exception that its handler throws.</summary>
     public async Task HandleAsync(HttpContext context)
     {
@@ -56,7 +53,9 @@ internal sealed partial class HttpFrontEnd(
             ClientGrant grant = access.Authenticate(context, "HTTP");
             if (grant.IsAuthenticated) permit?.MarkAuthenticated();
             using CancellationTokenRegistration withdrawal = grant.AbortIfWithdrawn(context);
-            await RouteAsync(context, target, grant, ref client);
+            HttpRoute route = FindRoute(context.Request, target);
+            if (MustLeaveIoThread(route, context.Request.ContentLength, hasBody)) await IoThread.LeaveAsync();
+            await InvokeAsync(route, context, KeyPathParser.GetPath(target), grant, ref client);
         }
         catch (Exception exception)
         {
@@ -69,21 +68,26 @@ internal sealed partial class HttpFrontEnd(
             if (client is not null && permit is not null)
             {
                 var usage = new ClientUsage(1, target.Length + permit.BodyBytes, permit.BytesSent - sentBefore);
-                ClientLoads?.Record("http", client, usage);
+                context.Features.Get<ClientUsageMeter>()?.Record(client, usage);
             }
         }
     }
 
-    // Sets the client's name if the request counts as load, even if the handler then throws.
-    private Task RouteAsync(HttpContext context, string target, ClientGrant grant, ref string? client)
+    private HttpRoute FindRoute(HttpRequest request, string target)
     {
         ReadOnlySpan<char> path = KeyPathParser.GetPath(target);
         int i = 0;
         while (!routes[i].Matches(path)) i++;
 
-        HttpRoute route = routes[i];
-        bool isRead = HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method);
-        if (target is "/" && isRead && AcceptsHtml(context.Request)) route = route.HomePage ?? route;
+        bool isHomePage = target is "/" && IsRead(request) && AcceptsHtml(request);
+        return isHomePage ? routes[i].HomePage ?? routes[i] : routes[i];
+    }
+
+    // Sets the client's name if the request counts as load, even if the handler then throws.
+    private Task InvokeAsync(
+        HttpRoute route, HttpContext context, ReadOnlySpan<char> path, ClientGrant grant, ref string? client)
+    {
+        bool isRead = IsRead(context.Request);
         if (route.IsForData(path)) client = grant.GetClientName(context);
         ClientPermissions requiredPermissions = route.GetRequiredPermission(isRead);
         if (FindSourceError(context.Request.Headers, requiredPermissions, isRead) is { } reason)
@@ -100,6 +104,14 @@ internal sealed partial class HttpFrontEnd(
             ? HttpResponses.WriteMethodNotAllowedAsync(context, ReadMethods)
             : route.Handler(context, path[route.Path.Length..], grant);
     }
+
+    // A chunked body can have any length.
+    private static bool MustLeaveIoThread(HttpRoute route, long? contentLength, bool hasBody) => route.IsBrief
+        ? hasBody && IoThreadLimits.MustLeaveToCopy(contentLength ?? long.MaxValue)
+        : IoThread.IsInUse;
+
+    private static bool IsRead(HttpRequest request) =>
+        HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method);
 
     // Trailers become available at the end of a chunked body, even if the body has none.
     private static bool HasUnreadChunks(HttpRequest request) =>

@@ -23,6 +23,12 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
     /// <summary>Whether the route accepts only GET and HEAD, and rejects other methods with 405.</summary>
     public bool IsReadOnly { get; init; }
 
+    /// <summary>
+    /// Whether the handler may start on the connection's I/O thread, because it leaves that thread before any work
+    /// beyond <see cref="IoThreadLimits"/>. Other handlers run on the thread pool.
+    /// </summary>
+    public bool IsBrief { get; init; }
+
     /// <summary>Specifies which permission a client's token needs for this route.</summary>
     public RouteAccess Access { get; init; }
 

@@ -9,11 +9,9 @@ internal static class IoThreadLimits
     private const int MaxCopiedBytes = 256 << 10;
     private const int MaxParsedBytes = 32 << 10;
 
-    private static bool IsOnIoThread => SynchronizationContext.Current is IoThread;
-
     /// <summary>Returns whether the caller must leave its thread before it copies that many bytes.</summary>
-    public static bool MustLeaveToCopy(long bytes) => bytes > MaxCopiedBytes && IsOnIoThread;
+    public static bool MustLeaveToCopy(long bytes) => bytes > MaxCopiedBytes && IoThread.IsInUse;
 
     /// <summary>Returns whether the caller must leave its thread before it parses or encodes that many bytes.</summary>
-    public static bool MustLeaveToParse(long bytes) => bytes > MaxParsedBytes && IsOnIoThread;
+    public static bool MustLeaveToParse(long bytes) => bytes > MaxParsedBytes && IoThread.IsInUse;
 }

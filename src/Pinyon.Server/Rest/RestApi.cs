@@ -73,7 +73,16 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
 
         // 3. Decode the key, and call the handler.
         CacheKey cacheKey = operation.Template.HasKey ? RestKey.Decode(key, query) : default;
-        return operation.Handler(new RestRequest(context, grant, served!, cacheKey, query));
+        var request = new RestRequest(context, grant, served!, cacheKey, query);
+        return !operation.IsBrief && IoThread.IsInUse
+            ? HandleOnThreadPoolAsync(operation, request)
+            : operation.Handler(request);
+    }
+
+    private static async Task HandleOnThreadPoolAsync(RestOperation operation, RestRequest request)
+    {
+        await IoThread.LeaveAsync();
+        await operation.Handler(request);
     }
 
     private AccessDenial? Authorize(

@@ -33,6 +33,9 @@ internal sealed record RestOperation(
     /// </summary>
     public bool ServesClientGroups { get; init; }
 
+    /// <inheritdoc cref="Http.HttpRoute.IsBrief"/>
+    public bool IsBrief { get; init; }
+
     /// <summary>Whether the operation needs no token.</summary>
     public bool IsAnonymous => Permission is ClientPermissions.None && !Template.HasGroup && !IsPerGroup;
 

@@ -93,6 +93,31 @@ public sealed class HttpFrontEndTests : IDisposable
         (await AnswerAsync("GET", "/broken")).Status.ShouldBe(StatusCodes.Status502BadGateway);
     }
 
+    [Theory]
+    [InlineData(true, 256 << 10, true)]
+    [InlineData(true, (256 << 10) + 1, false)]
+    [InlineData(true, null, false)]
+    [InlineData(false, 1, false)]
+    public async Task Only_a_brief_route_with_a_short_body_stays_on_the_IO_thread(bool isBrief, int? length, bool stays)
+    {
+        IoThread thread = IoThreadGroup.Http.Next();
+        bool? hasStayed = null;
+        var route = new HttpRoute("", _ => Task.FromResult(hasStayed = thread.IsCurrent)) { IsBrief = isBrief };
+        var context = new DefaultHttpContext { Request = { Method = "PUT", ContentLength = length } };
+        context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget = "/key";
+        context.Features.Set<IHttpRequestBodyDetectionFeature>(new WithBody());
+
+        await Task.Run(HandleOnThreadAsync, TestContext.Current.CancellationToken);
+
+        hasStayed.ShouldBe(stays);
+
+        async Task HandleOnThreadAsync()
+        {
+            await thread.EnterAsync();
+            await new HttpFrontEnd(NullLogger.Instance, _access, HostFilter.AllowAll, route).HandleAsync(context);
+        }
+    }
+
     private async Task ShouldHideAsync(Exception fault)
     {
         _log.Clear();
@@ -122,4 +147,9 @@ public sealed class HttpFrontEndTests : IDisposable
 
     private static HttpHandler Echo(string name) =>
         (context, path, _) => context.Response.WriteAsync($"{name}:{path}");
+
+    private sealed class WithBody : IHttpRequestBodyDetectionFeature
+    {
+        public bool CanHaveBody => true;
+    }
 }

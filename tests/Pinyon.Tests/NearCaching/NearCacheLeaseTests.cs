@@ -144,23 +144,23 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse("a second after sending");
     }
 
+    // Without a context of its own, the test would race the thread pool, on which a renewal handles a late reply.
     [Fact]
-    public async Task A_slow_renewal_counts_from_when_the_request_was_sent()
+    public void A_slow_renewal_counts_from_when_the_request_was_sent() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
         TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.RenewReadLease);
-        _cluster.Advance(600);
+        await _cluster.PassAsync(900);
         _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBe(1);
-        _cluster.Advance(300);
         answer.SetResult();
         _cluster.Set('a', InProcessLinkState.Silent);
 
-        _cluster.Advance(680);
+        await _cluster.PassAsync(680);
         _cluster.IsNearCached('b').ShouldBeTrue("renewed");
-        _cluster.Advance(20);
+        await _cluster.PassAsync(20);
         _cluster.IsNearCached('b').ShouldBeFalse("a second after sending");
-    }
+    });
 
     [Fact]
     public void The_owner_counts_a_lease_from_when_it_replies()

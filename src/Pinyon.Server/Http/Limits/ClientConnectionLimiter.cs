@@ -10,10 +10,10 @@ namespace Pinyon.Server.Http.Limits;
 internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? extraMemory = null)
 {
     // A connection is either active (the server is processing its request) or idle (the server is waiting for the
-    // client to send a complete request or to read the response). Idle connections are queued, with the longest idle
-    // first. At the limit, a new connection evicts the head of the queue. Ten thousand silent clients therefore only
-    // evict each other, while a client that sends its request promptly is served. If no connection is idle, the new
-    // connection is rejected.
+    // client to send a complete request or to read the response). At the limit, a new connection evicts the one that
+    // has been idle the longest. Ten thousand silent clients therefore only evict each other, while a client that sends
+    // its request promptly is served. If no connection is idle, the new connection is rejected. An eviction searches
+    // all connections, so that a request changes only its own permit, and takes no lock.
     //
     // The memory plan has a fixed share for each connection. Whatever makes a connection hold more, such as a long URL,
     // is charged to one shared budget. When that budget is exceeded, idle connections with a charge are evicted.
@@ -28,8 +28,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     private const int MaxClosing = 8;
 
     private readonly OrderedLock _lock = new(LockRank.Connection);
-    private readonly LinkedList<Permit> _idleAnonymous = [];
-    private readonly LinkedList<Permit> _idleAuthenticated = [];
+    private readonly HashSet<Permit> _permits = [];
     private readonly MemoryBudget? _extraMemory = extraMemory;
     private TaskCompletionSource? _closed;
     private int _count;
@@ -96,16 +95,20 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     {
         _count++;
         permit.IsHeld = true;
-        if (isIdle) QueueLocked(permit);
+        _permits.Add(permit);
+        if (isIdle) permit.MarkIdle();
     }
 
     private Permit? FindLongestIdleLocked()
     {
-        Permit? anonymous = _idleAnonymous.First?.Value;
-        Permit? authenticated = _idleAuthenticated.First?.Value;
-        if (authenticated is null || _idleAnonymous.Count > maxConnections / 2) return anonymous;
-        return anonymous?.IdleNumber < authenticated.IdleNumber ? anonymous : authenticated;
+        int anonymous = _permits.Count(static permit => !permit.IsAuthenticated && permit.IdleNumber != Permit.Active);
+        return FindLongestIdleLocked(permit => anonymous <= maxConnections / 2 || !permit.IsAuthenticated);
     }
+
+    private Permit? FindLongestIdleLocked(Func<Permit, bool> isCandidate) =>
+        _permits.Where(isCandidate).MinBy(static permit => permit.IdleNumber) is { IdleNumber: not Permit.Active } idle
+            ? idle
+            : null;
 
     private void Charge(Permit permit, long bytes)
     {
@@ -129,9 +132,11 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
 
     private Permit? FindChargedLocked(long maxBytes)
     {
-        IEnumerable<Permit> candidates =
-            _anonymousBytes > maxBytes / 2 ? _idleAnonymous : _idleAuthenticated.Concat(_idleAnonymous);
-        return candidates.FirstOrDefault(static permit => permit.ChargedBytes > 0);
+        Permit? authenticated = _anonymousBytes > maxBytes / 2
+            ? null
+            : FindLongestIdleLocked(static permit => permit is { ChargedBytes: > 0, IsAuthenticated: true });
+        return authenticated
+            ?? FindLongestIdleLocked(static permit => permit is { ChargedBytes: > 0, IsAuthenticated: false });
     }
 
     private void AddBytesLocked(Permit permit, long bytes)
@@ -140,12 +145,6 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         if (!permit.IsAuthenticated) _anonymousBytes += bytes;
         if (bytes > 0) _extraMemory!.Reserve(bytes);
         if (bytes < 0) _extraMemory!.Release(-bytes);
-    }
-
-    private void QueueLocked(Permit permit)
-    {
-        permit.IdleNumber = ++_lastIdleNumber;
-        (permit.IsAuthenticated ? _idleAuthenticated : _idleAnonymous).AddLast(permit.Node);
     }
 
     private void EvictLocked(Permit permit)
@@ -168,7 +167,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     {
         AddBytesLocked(permit, -permit.ChargedBytes);
         permit.IsHeld = false;
-        permit.Node.List?.Remove(permit.Node);
+        _permits.Remove(permit);
         _count--;
     }
 
@@ -178,18 +177,19 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     /// </summary>
     internal sealed class Permit : IDisposable
     {
+        /// <summary>The <see cref="IdleNumber"/> of an active connection, which follows all others.</summary>
+        internal const long Active = long.MaxValue;
+
         private readonly ClientConnectionLimiter _limiter;
+        private long _idleNumber = Active;
 
         internal Permit(ClientConnectionLimiter limiter, Action close)
         {
             _limiter = limiter;
             Close = close;
-            Node = new LinkedListNode<Permit>(this);
         }
 
         internal Action Close { get; }
-
-        internal LinkedListNode<Permit> Node { get; }
 
         internal bool IsHeld { get; set; }
 
@@ -199,7 +199,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         internal bool IsAuthenticated { get; private set; }
 
         /// <summary>Orders idle connections: a connection that became idle earlier has a lower number.</summary>
-        internal long IdleNumber { get; set; }
+        internal long IdleNumber => Volatile.Read(ref _idleNumber);
 
         /// <summary>The sum of all calls of <see cref="Charge"/>.</summary>
         internal long ChargedBytes { get; set; }
@@ -228,36 +228,27 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
             {
                 if (!IsAuthenticated) _limiter._anonymousBytes -= ChargedBytes;
                 IsAuthenticated = true;
-                if (Node.List is null) return;
-                Node.List.Remove(Node);
-                _limiter.QueueLocked(this);
             }
+
+            // An idle connection's idle time starts again.
+            if (IdleNumber == Active) return;
+            MarkActive();
+            MarkIdle();
         }
 
         /// <summary>
         /// Marks the connection as active because a complete request has arrived. The connection cannot be evicted
         /// until <see cref="MarkIdle"/> is called.
         /// </summary>
-        public void MarkActive()
-        {
-            using (_limiter._lock.Enter())
-            {
-                Node.List?.Remove(Node);
-            }
-        }
+        public void MarkActive() => Volatile.Write(ref _idleNumber, Active);
 
         /// <summary>
         /// Marks the connection as idle, so that it may be closed to admit a new connection at the connection limit.
         /// </summary>
         public void MarkIdle()
         {
-            using (_limiter._lock.Enter())
-            {
-                if (IsHeld && Node.List is null)
-                {
-                    _limiter.QueueLocked(this);
-                }
-            }
+            if (IdleNumber != Active) return;
+            Volatile.Write(ref _idleNumber, Interlocked.Increment(ref _limiter._lastIdleNumber));
         }
 
         /// <summary>Releases the permit when the connection has closed.</summary>

@@ -4,6 +4,8 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.Options;
+using Pinyon.Server.Http.Transport;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -47,7 +49,7 @@ internal static class ConnectionLimitSetup
         RetryingMemoryPoolFactory.AddTo(services);
         services.AddSingleton<SocketTransportFactory>();
         services.AddSingleton<IConnectionListenerFactory>(provider => new LimitedConnectionListenerFactory(
-            provider.GetRequiredService<SocketTransportFactory>(),
+            CreateTransport(provider),
             provider.GetRequiredService<ClientConnectionLimiter>(),
             provider.GetRequiredService<ILogger<LimitedConnectionListener>>(),
             provider.GetRequiredService<TimeProvider>()));
@@ -79,6 +81,17 @@ internal static class ConnectionLimitSetup
         {
             // The connection is already closed, so its buffer size no longer matters.
         }
+    }
+
+    private static IConnectionListenerFactory CreateTransport(IServiceProvider services)
+    {
+        if (!IoThreadListenerFactory.IsEnabled) return services.GetRequiredService<SocketTransportFactory>();
+
+        services.GetRequiredService<PinyonNode>().Api.Health.Threads.Watch(IoThreadGroup.Http);
+        return new IoThreadListenerFactory(
+            services.GetRequiredService<IOptions<SocketTransportOptions>>().Value,
+            services.GetRequiredService<IMemoryPoolFactory<byte>>(),
+            IoThreadGroup.Http);
     }
 
     private static Socket CreateListenSocket(EndPoint endpoint, int readBufferBytes)

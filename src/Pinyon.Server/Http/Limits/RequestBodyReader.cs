@@ -194,7 +194,6 @@ internal sealed class RequestBodyReader(
                     for (ReadOnlySequence<byte> rest = read.Buffer; !rest.IsEmpty; rest = body.Append(rest))
                     {
                         if (!body.IsFull) continue;
-                        if (IoThreadLimits.MustLeaveToCopy(body.Bytes.Length)) await IoThread.LeaveAsync();
                         long? length = context.Request.ContentLength;
                         int size = GetNextSize(length, body, unreadBytes: rest.Length);
                         if (body.TryGrow(size, CountBytes(size, length))) continue;

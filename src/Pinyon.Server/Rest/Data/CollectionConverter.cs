@@ -4,6 +4,7 @@ using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
 using Pinyon.Scans;
 using Pinyon.Server.Api;
+using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest.Contracts;
@@ -62,6 +63,7 @@ internal sealed class CollectionConverter(
         await value.ReadExactlyAsync(stored, context.RequestAborted);
         await value.DisposeAsync();
 
+        if (IoThreadLimits.MustLeaveToParse(stored.Length)) await IoThread.LeaveAsync();
         var exporter = new CollectionExporter(value.Type, stored);
         context.Response.Headers.AcceptRanges = "none";
         context.Response.Headers[RestHeaders.Type] = GetTypeName(value.Type);

@@ -35,6 +35,7 @@ internal sealed class DataEndpoints(
         new("Get", "GET", Key, Read, _reads.GetAsync)
         {
             Summary = "Reads a value. Loads a missing key if the group has an origin.",
+            IsBrief = true,
             Parameters = [Load, Lease, Collections, RestKey.Encoding, IfMatch, IfNoneMatch, ByteRange, IfRange],
             Responses =
             [
@@ -55,6 +56,7 @@ internal sealed class DataEndpoints(
         new("Set", "PUT", Key, Write, _writes.SetAsync)
         {
             Summary = "Stores the request body as a value, with the request's content type.",
+            IsBrief = true,
             Parameters =
             [
                 TimeToLive, TimeToIdle, Tags, Flags, CollectionType, RestKey.Encoding, IfMatch, IfNoneMatch, LeaseToken,
@@ -76,6 +78,7 @@ internal sealed class DataEndpoints(
         new("Delete", "DELETE", Key, Write, KeyWriteHandler.DeleteAsync)
         {
             Summary = "Removes an entry.",
+            IsBrief = true,
             Parameters = [RestKey.Encoding, IfMatch, IfNoneMatch],
             Responses = [new(204, "The entry is removed.")],
             Errors = [ApiError.KeyNotFound, ApiError.ConditionFailed, ApiError.OutcomeUnknown],
@@ -84,6 +87,7 @@ internal sealed class DataEndpoints(
         new("ChangeExpiration", "PATCH", Key, Write, KeyWriteHandler.ChangeExpirationAsync)
         {
             Summary = "Changes an entry's time to live, its time to idle, or both.",
+            IsBrief = true,
             Parameters = [NewTimeToLive, NewTimeToIdle, RestKey.Encoding, IfMatch, IfNoneMatch],
             Responses = [new(204, "The expiration is changed, and the entry has a new version.") { Headers = [ETag] }],
             Errors = [ApiError.KeyNotFound, ApiError.ConditionFailed, ApiError.OutcomeUnknown],
@@ -91,6 +95,7 @@ internal sealed class DataEndpoints(
         new("ReleaseLease", "DELETE", Group + "/leases/{key}", Write, KeyWriteHandler.ReleaseLeaseAsync)
         {
             Summary = "Gives a load lease back, so that a waiting caller takes over at once.",
+            IsBrief = true,
             Parameters = [RestKey.Encoding, LeaseToken],
             Responses = [new(204, "The lease has ended.")],
             Errors = [ApiError.LeaseRefused],
@@ -98,6 +103,7 @@ internal sealed class DataEndpoints(
         new("Increment", "POST", Group + "/increment/{key}", Write, KeyWriteHandler.IncrementAsync)
         {
             Summary = "Adds to a counter. A new counter starts at 0, and gets the given expiration and tags.",
+            IsBrief = true,
             Parameters = [Amount, TimeToLive, TimeToIdle, Tags, RestKey.Encoding],
             Responses = [new(200, "The counter's new value.", typeof(IncrementResponse))],
             Errors =
@@ -109,6 +115,7 @@ internal sealed class DataEndpoints(
         new("BatchGet", "POST", Group + "/batch/get", Read, _batches.GetAsync)
         {
             Summary = "Reads up to 1000 keys. Loads missing keys if the group has an origin.",
+            IsBrief = true,
             RequestType = typeof(BatchGetRequest),
             Responses = [new(200, "A result for each key. Some can be errors.", typeof(BatchGetResponse))],
             ServesClientGroups = true,
@@ -116,12 +123,14 @@ internal sealed class DataEndpoints(
         new("BatchSet", "POST", Group + "/batch/set", Write, _batches.SetAsync)
         {
             Summary = "Stores up to 1000 entries. The batch is not atomic.",
+            IsBrief = true,
             RequestType = typeof(BatchSetRequest),
             Responses = [new(200, "A result for each entry. Some can be errors.", typeof(BatchSetResponse))],
         },
         new("BatchDelete", "POST", Group + "/batch/delete", Write, _batches.DeleteAsync)
         {
             Summary = "Removes up to 1000 entries. The batch is not atomic.",
+            IsBrief = true,
             RequestType = typeof(BatchDeleteRequest),
             Responses = [new(200, "A result for each key. Some can be errors.", typeof(BatchDeleteResponse))],
             ServesClientGroups = true,

@@ -34,9 +34,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         int maxBytes = isCollection ? collections.MaxImportBytes : bodies.MaxBytes;
         using RequestBody body = await bodies.ReadUpToAsync(request.Context, maxBytes, yieldsWhenStalled: false);
         bool isParsed = isCollection || flags == ServedGroup.JsonFlag;
-        int length = body.Bytes.Length;
-        bool isLong = isParsed ? IoThreadLimits.MustLeaveToParse(length) : IoThreadLimits.MustLeaveToCopy(length);
-        if (isLong) await IoThread.LeaveAsync();
+        if (isParsed && IoThreadLimits.MustLeaveToParse(body.Bytes.Length)) await IoThread.LeaveAsync();
         using BatchReservation? memory =
             isCollection ? await collections.ReserveImportAsync(body, request.Aborted) : null;
         Memory<byte> bytes = isCollection ? collections.Import(type, body.TakeBytes, request.Aborted) : body.Bytes;

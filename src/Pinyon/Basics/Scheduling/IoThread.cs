@@ -36,6 +36,12 @@ internal sealed class IoThread : PinyonContext
     /// <summary>The sockets that this thread serves.</summary>
     public ISocketPoller Poller { get; }
 
+    /// <summary>Whether the caller runs on any I/O thread, and would continue there after an <c>await</c>.</summary>
+    public static bool IsInUse => Current is IoThread;
+
+    /// <summary>Whether the caller runs on this thread.</summary>
+    public bool IsCurrent => Environment.CurrentManagedThreadId == _thread.ManagedThreadId;
+
     /// <summary>Whether the caller is one of several ready connections that this thread is running.</summary>
     public bool IsRunningSeveral => _readyCount > 1 && Current == this;
 
@@ -58,6 +64,13 @@ internal sealed class IoThread : PinyonContext
         return Task.Yield();
     }
 
+    /// <summary>Continues the calling method on this thread. Its caller still resumes where it started.</summary>
+    public YieldAwaitable EnterAsync()
+    {
+        SetSynchronizationContext(this);
+        return Task.Yield();
+    }
+
     /// <summary>
     /// Resumes a caller that waits for a reply: on its context, or else on the thread pool. Only a caller with an
     /// <see cref="InlineContext"/> continues on this stack.
@@ -74,14 +87,14 @@ internal sealed class IoThread : PinyonContext
     public override void Post(SendOrPostCallback d, object? state)
     {
         _posted.Enqueue((d, state));
-        if (Current != this && Interlocked.Exchange(ref _isSleeping, false)) Poller.Wake();
+        if (!IsCurrent && Interlocked.Exchange(ref _isSleeping, false)) Poller.Wake();
     }
 
     public override SynchronizationContext CreateCopy() => this;
 
     private void ResumeOnThreadPool(IThreadPoolWorkItem caller)
     {
-        Invariant.Assert(Thread.CurrentThread == _thread, "Only an I/O thread adds callers to its batch.");
+        Invariant.Assert(IsCurrent, "Only an I/O thread adds callers to its batch.");
         while (_callers?.TryAdd(caller) is not true) _callers = new ContinuationBatch(this);
     }
 

@@ -59,7 +59,7 @@ internal sealed class WriteCoalescer
     }
 }
 
-/// <summary>A connection to a member whose outgoing frames a <see cref="WriteCoalescer"/> can delay.</summary>
+/// <summary>A connection whose outgoing bytes a <see cref="WriteCoalescer"/> can delay.</summary>
 internal interface IFlushable
 {
     /// <summary>Starts sending the delayed frames.</summary>

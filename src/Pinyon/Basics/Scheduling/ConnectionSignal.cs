@@ -1,6 +1,6 @@
 using System.Threading.Tasks.Sources;
 
-namespace Pinyon.Resp.Connections;
+namespace Pinyon.Scheduling;
 
 /// <summary>
 /// Wakes a connection's loop when it may have work. This is an auto-reset event for one asynchronous waiter, and does
