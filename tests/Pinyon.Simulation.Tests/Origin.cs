@@ -18,6 +18,12 @@ internal sealed record Origin
     /// <summary>The longest time to live of a loaded value; null = unlimited.</summary>
     public TimeSpan? MaxTimeToLive { get; init; }
 
+    /// <summary>Whether values stay as fallbacks for failed loads, and most deletes are soft purges.</summary>
+    public bool HasFallbacks { get; init; }
+
+    /// <summary>Whether each upgrade of a member also changes its origin.</summary>
+    public bool ChangesWithUpgrades { get; init; }
+
     /// <summary>Whether the missing keys of a batch are loaded with one call.</summary>
     public bool TakesMany { get; init; }
 }

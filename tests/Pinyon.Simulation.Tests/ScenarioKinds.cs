@@ -295,6 +295,35 @@ internal static class ScenarioKinds
             Consistency = Consistency.LossyRegister,
         };
 
+    /// <summary>Adds soft purges, and an origin that fails so often that their fallbacks are used.</summary>
+    public static Scenario Purging(Scenario scenario, int replicas) => Group(scenario, hotReads: 0, replicas) with
+    {
+        Origin = new Origin { Throws = 0.3, HasFallbacks = true },
+        MayFail = true,
+        Consistency = Consistency.LossyNeverStale,
+    };
+
+    /// <summary>
+    /// Restarts all members in turn, each with another origin, while clients purge keys. No member fails, so every
+    /// stale answer is checked too.
+    /// </summary>
+    public static Scenario ChangingOrigins(Scenario scenario, int replicas)
+    {
+        Scenario purging = Purging(Upgrading(scenario), replicas);
+        return purging with
+        {
+            Origin = purging.Origin! with { ChangesWithUpgrades = true },
+            Keys = 8, // many keys and few writes, so that loaded values outlast a restart
+            MoreGets = 0.5,
+            Rounds = 5,
+            Settled = (world, _) =>
+            {
+                world.Origins.CheckStaleAnswers();
+                return Task.CompletedTask;
+            },
+        };
+    }
+
     /// <summary>Adds applications that are clients of the cluster, and freezes one of them in each round.</summary>
     public static Scenario WithApplications(Scenario scenario) =>
         scenario with { Applications = 2, Faults = [.. scenario.Faults, Faults.FreezeAnApplicationAsync] };

@@ -25,6 +25,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     private bool _mayFail;
 
+    private int _oldestOrigin;
+
     /// <summary>Whether the response is lost because the target process has stopped since the request.</summary>
     private bool IsAnswerLost => _target is { Process.IsStopped: true };
 
@@ -71,7 +73,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         CacheKey[] batch = Array.ConvertAll(all, key => new CacheKey(key));
         foreach ((CacheKey key, CacheEntry? entry) in await CachedEntries.ReadAsync(node.Group, batch))
         {
-            history.Add(key.ToString(), Seen(gets[key.ToString()], entry));
+            history.Add(key.ToString(), Seen(key.ToString(), gets[key.ToString()], entry));
         }
     }
 
@@ -81,6 +83,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         < 0.60 => GetManyAsync(node),
         < 0.80 => SetAsync(node, key),
         < 0.85 => SetManyAsync(node),
+        _ when world.Scenario.Origin is { HasFallbacks: true } && world.Random.Next(3) > 0 => PurgeAsync(node, key),
         < 0.90 when world.HasOrigin => GetIfPresentAsync(node, key),
         < 0.92 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.ClearAsync()),
         < 0.93 when world.HasOrigin => RemoveAllAsync(node, () => RemoveTagInBatchAsync(node.Group)),
@@ -104,7 +107,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         Operation get = Begin(node, OperationKind.Get);
         try
         {
-            history.Add(key, Seen(get, await read()));
+            history.Add(key, Seen(key, get, await read()));
         }
         catch (CacheException error)
         {
@@ -118,7 +121,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         foreach (BatchGetResult result in await node.Group.GetManyAsync([.. keys.Select(key => new CacheKey(key))]))
         {
             history.Add(result.Key.ToString(), result.Error is { } error ? Ended(get, error)
-                : Seen(get, world.HasOrigin ? Loaded(result.Entry) : result.Entry));
+                : Seen(result.Key.ToString(), get, world.HasOrigin ? Loaded(result.Entry) : result.Entry));
         }
     }
 
@@ -143,6 +146,13 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
     private Task DeleteAsync(SimulatedNode node, string key) =>
         WriteAsync(key, Begin(node, OperationKind.Delete), async () => await node.Group.RemoveAsync(key));
+
+    private Task PurgeAsync(SimulatedNode node, string key)
+    {
+        Operation purge = Begin(node, OperationKind.Delete);
+        world.Origins.RecordPurge(purge);
+        return WriteAsync(key, purge, async () => await node.Group.SoftPurgeAsync(key));
+    }
 
     /// <summary>Removes all keys with one request: a delete of each, which may succeed for only some of them.</summary>
     public async Task RemoveAllAsync(SimulatedNode node, Func<ValueTask> remove)
@@ -185,6 +195,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         _target = node;
         _sentAt = node.Time.GetTimestamp();
         _mayFail = world.Scenario.MayFail || node.IsStarting;
+        _oldestOrigin = world.Scenario.Origin is { ChangesWithUpgrades: true } ? world.Origins.OldestOrigin : 0;
         Moment now = history.Now();
         return new Operation
         {
@@ -196,13 +207,21 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         };
     }
 
-    private Operation Seen(Operation get, CacheEntry? entry) => get with
+    private Operation Seen(string key, Operation get, CacheEntry? entry)
     {
-        End = history.Now(),
-        Outcome = IsAnswerLost ? OperationOutcome.Unknown : OperationOutcome.Acknowledged,
-        Value = entry is { } found ? NumberIn(found.Bytes.Span) : null,
-        Version = world.HasOneVersion ? entry?.Version ?? 0 : 0,
-    };
+        Operation seen = get with
+        {
+            End = history.Now(),
+            Outcome = IsAnswerLost ? OperationOutcome.Unknown : OperationOutcome.Acknowledged,
+            Value = entry is { } found ? NumberIn(found.Bytes.Span) : null,
+            Version = world.HasOneVersion ? entry?.Version ?? 0 : 0,
+        };
+        world.Origins.CheckOrigin(seen, _oldestOrigin);
+        if (entry is not { IsStale: true } || world.Scenario.Origin is not { HasFallbacks: true }) return seen;
+
+        world.Origins.RecordStaleAnswer(key, seen);
+        return get with { End = seen.End, Outcome = OperationOutcome.Unknown };
+    }
 
     public Operation Ended(Operation operation, CacheException? error) => operation with
     {

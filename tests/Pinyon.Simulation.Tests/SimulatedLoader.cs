@@ -23,6 +23,8 @@ internal sealed class SimulatedLoader(
         group.Loader = (key, _, _) => LoadAsync(key);
         group.BatchLoader = origin.TakesMany ? LoadManyAsync : null;
         group.LoadTimeout = Limit;
+        if (origin.HasFallbacks) group.StaleIfError = TimeSpan.FromSeconds(30);
+        if (origin.ChangesWithUpgrades) group.OriginVersion = $"{process.Protocol}";
         group.LoadScheduler = new ImmediateScheduler();
     }
 
@@ -43,6 +45,7 @@ internal sealed class SimulatedLoader(
             Start = history.Now(),
             End = default,
         };
+        if (origin.ChangesWithUpgrades) world.Origins.RecordLoad(load.Value!.Value, process.Protocol);
         double mood = world.Random.NextDouble();
         bool throws = mood < origin.Throws;
         bool hangs = !throws && mood < origin.Throws + origin.Hangs;

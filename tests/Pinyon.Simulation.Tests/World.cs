@@ -90,6 +90,7 @@ internal sealed class World : IAsyncDisposable
         Bystanders = new Bystanders(this, time);
         Windows = new FailureWindows(this, [new KeySet(history, HistoryKeys, DefaultGroup), Bystanders.KeySet], time);
         Changes = new MemberChanges(this);
+        Origins = new OriginChecker(this, history);
     }
 
     public Scenario Scenario { get; }
@@ -110,6 +111,8 @@ internal sealed class World : IAsyncDisposable
     public Bystanders Bystanders { get; }
 
     public MemberChanges Changes { get; }
+
+    public OriginChecker Origins { get; }
 
     /// <summary>The only source of randomness.</summary>
     public Random Random { get; }

@@ -113,6 +113,8 @@ internal static class Worlds
         new("bank-kill", static basis => Banking(CountingDuringKills(basis))),
         new("bank-splits", static basis => Banking(Partitioning(basis))),
         new("bank-gossip", static basis => Banking(Gossiping(basis))),
+        new("purges", static basis => Purging(Changing(basis, 1, replicas: 1), replicas: 1)),
+        new("changed-origins", static basis => ChangingOrigins(basis, basis.SecondGroupReplicas ?? 0)),
     ];
 
     /// <summary>The kinds in which members change while others are lost, in every round.</summary>

@@ -30,6 +30,7 @@ internal static class DetailCodecs
         [17] = new ReportRequestCodec(),
         [18] = new TransactionControlCodec(),
         [19] = new ComputationStartCodec(),
+        [21] = new SoftPurgeCodec(),
         [32] = new SlotStatusCodec(),
         [33] = new ForgottenRemovalsCodec(),
         [34] = new UpcomingRemovalCodec(),

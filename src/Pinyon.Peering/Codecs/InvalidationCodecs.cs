@@ -133,3 +133,13 @@ internal sealed class ComputationStartCodec : DetailCodec<ComputationStart>
 
     protected override void Write(ComputationStart detail, ref MessageWriter message) => message.Write(detail.Version);
 }
+
+/// <summary>Wire format: no fields.</summary>
+internal sealed class SoftPurgeCodec : DetailCodec<SoftPurge>
+{
+    public override SoftPurge? Read(ref MessageReader message) => SoftPurge.Instance;
+
+    protected override void Write(SoftPurge detail, ref MessageWriter message)
+    {
+    }
+}

@@ -70,24 +70,49 @@ internal sealed class LoadLeaseReleaseCodec : DetailCodec<LoadLeaseRelease>
     }
 }
 
-/// <summary>Wire format: token u64 | is negative u8 | refresh after ms i64 | retention ms i64 | expired u8.</summary>
+/// <summary>
+/// Wire format: token u64 | is negative u8 | refresh after ms i64 | retention ms i64 | marks u8. With the mark of
+/// protocol 4, these fields follow: stale-while-revalidate ms i64 | origin stamp u64.
+/// </summary>
 internal sealed class LoadLeaseWriteCodec : DetailCodec<LoadLeaseWrite>
 {
+    [Flags]
+    private enum Marks : byte
+    {
+        None = 0,
+        Expired = 1,
+        Protocol4 = 2,
+    }
+
     public override LoadLeaseWrite? Read(ref MessageReader message)
     {
         ulong token = message.ReadUInt64();
         bool isNegative = message.ReadBoolean();
-        var reload = new ReloadPolicy(
-            RefreshAfter: message.ReadInt64(), Retention: message.ReadInt64(), IsExpired: message.ReadBoolean());
-        return (reload.RefreshAfter | reload.Retention) < 0 ? null : new LoadLeaseWrite(token, isNegative, reload);
+        long refreshAfter = message.ReadInt64();
+        long retention = message.ReadInt64();
+        var marks = (Marks)message.ReadByte();
+        var reload = new ReloadPolicy(refreshAfter, retention, marks.HasFlag(Marks.Expired))
+        {
+            StaleWhileRevalidate = marks.HasFlag(Marks.Protocol4) ? message.ReadInt64() : 0,
+            OriginStamp = marks.HasFlag(Marks.Protocol4) ? message.ReadUInt64() : 0,
+        };
+        if (marks > (Marks.Expired | Marks.Protocol4)) return null;
+        return (refreshAfter | retention | reload.StaleWhileRevalidate) < 0 ? null : new(token, isNegative, reload);
     }
 
     protected override void Write(LoadLeaseWrite detail, ref MessageWriter message)
     {
+        ReloadPolicy reload = detail.Reload;
+        Marks marks = (reload.IsExpired ? Marks.Expired : Marks.None)
+            | (reload is { StaleWhileRevalidate: 0, OriginStamp: 0 } ? Marks.None : Marks.Protocol4);
         message.Write(detail.Token);
         message.Write(detail.IsNegative);
-        message.Write(detail.Reload.RefreshAfter);
-        message.Write(detail.Reload.Retention);
-        message.Write(detail.Reload.IsExpired);
+        message.Write(reload.RefreshAfter);
+        message.Write(reload.Retention);
+        message.Write((byte)marks);
+        if (!marks.HasFlag(Marks.Protocol4)) return;
+
+        message.Write(reload.StaleWhileRevalidate);
+        message.Write(reload.OriginStamp);
     }
 }

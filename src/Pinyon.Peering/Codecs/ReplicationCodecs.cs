@@ -7,7 +7,9 @@ namespace Pinyon.Peering.Codecs;
 /// Wire format: version u64 | marks u8 | refresh ms i64 | stale-if-error ms i64 | remaining idle ms i64 | known until
 /// u64 | access frequency u8. With the mark for patches, these fields follow: value length u32 | checksum u64 |
 /// count u32 | for each patch: base version u64 | base checksum u64 | length u32 | ranges.
-/// With the mark for a validator, the validator precedes those fields: length u16 | ASCII.
+/// With the mark for a validator, the validator precedes those fields: length u16 | ASCII. With the mark for a load
+/// state, these follow the validator: origin stamp u64 | ETag version u64 | stale-while-revalidate ms i64 | expired u8
+/// | purged u8.
 /// </summary>
 internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
 {
@@ -25,6 +27,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         /// <summary>The marks of protocol 3.</summary>
         All = 63,
         Dropped = 64,
+        LoadState = 128,
     }
 
     public override PeerEntryState? Read(ref MessageReader message)
@@ -44,10 +47,11 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
             KnownUntil = message.ReadUInt64(),
             Frequency = (AccessFrequency)message.ReadByte(),
             Validator = marks.HasFlag(Marks.Validator) ? message.ReadText() : null,
+            Load = marks.HasFlag(Marks.LoadState) ? ReadLoadState(ref message) : default,
         };
-        bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
+        bool hasNegativeDuration =
+            (state.RefreshIn | state.StaleIfError | state.IdleRemaining | state.Load.StaleWhileRevalidate) < 0;
         if (version == 0 || hasNegativeDuration || state.Frequency > AccessFrequency.Repeatedly) return null;
-        if (marks > (Marks.All | Marks.Dropped)) return null;
         if (state.Validator is { } validator && !LoadResult.IsValidValidator(validator)) return null;
         if (!marks.HasFlag(Marks.Patches)) return state;
         return !state.IsRemoved && ReadChain(ref message) is { } chain ? state with { Chain = chain } : null;
@@ -61,6 +65,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
             | (detail.IsProvisional ? Marks.Provisional : Marks.None)
             | (detail.IsForOwner ? Marks.ForOwner : Marks.None)
             | (detail.Validator is null ? Marks.None : Marks.Validator)
+            | (detail.Load == default ? Marks.None : Marks.LoadState)
             | (detail.Chain is null ? Marks.None : Marks.Patches);
         message.Write(detail.Version);
         message.Write((byte)marks);
@@ -70,7 +75,24 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         message.Write(detail.KnownUntil);
         message.Write((byte)detail.Frequency);
         if (detail.Validator is { } validator) message.Write(validator);
+        if (detail.Load != default) WriteLoadState(detail.Load, ref message);
         if (detail.Chain is { } chain) WriteChain(chain, ref message);
+    }
+
+    private static PeerLoadState ReadLoadState(ref MessageReader message) => new(
+        OriginStamp: message.ReadUInt64(),
+        ETagVersion: message.ReadUInt64(),
+        StaleWhileRevalidate: message.ReadInt64(),
+        IsExpired: message.ReadBoolean(),
+        IsPurged: message.ReadBoolean());
+
+    private static void WriteLoadState(PeerLoadState load, ref MessageWriter message)
+    {
+        message.Write(load.OriginStamp);
+        message.Write(load.ETagVersion);
+        message.Write(load.StaleWhileRevalidate);
+        message.Write(load.IsExpired);
+        message.Write(load.IsPurged);
     }
 
     private static PeerPatchChain? ReadChain(ref MessageReader message)

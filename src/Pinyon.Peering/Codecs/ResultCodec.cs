@@ -20,6 +20,7 @@ internal static class ResultCodec
     //   content type    length u16 | ASCII
     //   data type       u8
     //   cache status    kind u8 | seconds since the value expired u32
+    //   ETag version    u64, since protocol 4
     //   detail          see DetailCodecs
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
@@ -45,6 +46,9 @@ internal static class ResultCodec
         Type = 1 << 9,
         Detail = 1 << 10,
         CacheStatus = 1 << 11,
+        ETagVersion = 1 << 12,
+
+        /// <summary>The fields of protocol 3.</summary>
         All = (CacheStatus << 1) - 1,
     }
 
@@ -60,6 +64,7 @@ internal static class ResultCodec
             + (fields.HasFlag(Fields.NearCacheTime) ? sizeof(long) : 0)
             + (fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(result.ContentType!) : 0)
             + (fields.HasFlag(Fields.Type) ? 1 : 0)
+            + (fields.HasFlag(Fields.ETagVersion) ? sizeof(ulong) : 0)
             + (fields.HasFlag(Fields.CacheStatus) ? sizeof(byte) + sizeof(uint) : 0);
         if (result.Owner is { } owner)
         {
@@ -96,6 +101,7 @@ internal static class ResultCodec
             message.Write(result.CacheStatus.StaleSeconds);
         }
 
+        if (fields.HasFlag(Fields.ETagVersion)) message.Write(result.ETagVersion);
         if (result.Detail is { } detail) DetailCodecs.Write(detail, ref message);
     }
 
@@ -107,7 +113,7 @@ internal static class ResultCodec
         var fields = (Fields)message.ReadUInt16();
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (!Statuses.Contains((byte)status)) return ProtocolError.UnknownStatus;
-        if (!Fields.All.HasFlag(fields)) return ProtocolError.Unsupported;
+        if (fields > (Fields.All | Fields.ETagVersion)) return ProtocolError.Unsupported;
 
         // Do not reorder the arguments and initializers below. Each one reads the next field from the message, so their
         // order must match the wire format.
@@ -129,6 +135,7 @@ internal static class ResultCodec
             CacheStatus = fields.HasFlag(Fields.CacheStatus)
                 ? new CacheStatus((CacheStatusKind)message.ReadByte(), message.ReadUInt32())
                 : default,
+            ETagVersion = fields.HasFlag(Fields.ETagVersion) ? message.ReadUInt64() : 0,
         };
 
         ProtocolError error = ProtocolError.None;
@@ -141,7 +148,7 @@ internal static class ResultCodec
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
         if (fields.HasFlag(Fields.Type) && !Enum.IsDefined(result.Type)) return ProtocolError.Unsupported;
-        if (result.CacheStatus.Kind > CacheStatusKind.Private) return ProtocolError.Unsupported;
+        if (result.CacheStatus.Kind > CacheStatusKind.StaleWhileRevalidate) return ProtocolError.Unsupported;
         if ((result.TimeToLive | result.NearCacheMilliseconds) < 0) return ProtocolError.BadDuration;
 
         bool hasOwner = result.Owner is not null;
@@ -163,6 +170,7 @@ internal static class ResultCodec
         | (result.ContentType is null ? Fields.None : Fields.ContentType)
         | (result.Type is EntryType.String ? Fields.None : Fields.Type)
         | (result.CacheStatus == default ? Fields.None : Fields.CacheStatus)
+        | (result.ETagVersion == 0 ? Fields.None : Fields.ETagVersion)
         | (result.Detail is null ? Fields.None : Fields.Detail);
 
     private static Member? ReadOwner(ref MessageReader message)

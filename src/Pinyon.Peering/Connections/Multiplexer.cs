@@ -33,6 +33,9 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
 
     public TimeProvider Time => time;
 
+    /// <summary>Whether the handshake has ended, and both sides speak the current protocol.</summary>
+    public bool IsCurrentProtocol { get; set; }
+
     /// <summary>Sends this side's requests, or null if it sends none.</summary>
     public Requester? Requester { get; set; }
 

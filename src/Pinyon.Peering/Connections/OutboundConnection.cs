@@ -270,6 +270,7 @@ internal sealed class OutboundConnection
             _observer?.OnConnected(peer);
             _connectedAt = _options.Time.GetTimestamp();
             _version = HelloMessage.NegotiateVersion(_localHello!.Peer, peer)!.Value;
+            Multiplexer.IsCurrentProtocol = _version >= ProtocolVersions.Current;
             Writer.Open(_stream!, hello: default, _observer?.Watermarks ?? []);
         }
 

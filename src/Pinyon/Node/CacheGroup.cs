@@ -251,6 +251,26 @@ public sealed class CacheGroup : ICacheGroup
         return result.Status is PeerStatus.Removed;
     }
 
+    /// <summary>
+    /// Expires the entry for <paramref name="key"/>, so that the next read loads it again. Unlike a removal, this keeps
+    /// the value for <see cref="GroupOptions.StaleIfError"/>, which alone can still return it.
+    /// </summary>
+    /// <remarks>
+    /// Like any write, the call invalidates all copies, and discards the result of a running load. It removes an entry
+    /// that has no such fallback, or whose owner runs the previous release.
+    /// </remarks>
+    /// <returns>True if the key had an entry that met <paramref name="condition"/>.</returns>
+    /// <exception cref="CacheException">The write failed or its outcome is unknown.</exception>
+    public async ValueTask<bool> SoftPurgeAsync(
+        CacheKey key, WriteCondition condition = default, CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        PeerItem item = ItemMapper.WithCondition(ItemMapper.ToItem(key), condition);
+        PeerResult result = await Router.ExecuteAsync(
+            PeerOperation.Delete, item with { Detail = SoftPurge.Instance }, cancellationToken);
+        return result.Status is PeerStatus.Removed;
+    }
+
     /// <inheritdoc/>
     public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)

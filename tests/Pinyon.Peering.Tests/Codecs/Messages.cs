@@ -138,6 +138,7 @@ internal static class Messages
 
     private static PeerDetail? AnyItemDetail(Random random, PeerOperation operation) => operation switch
     {
+        PeerOperation.Delete when IsYes(random) => SoftPurge.Instance,
         PeerOperation.Get => new CachedCopy(AnyNumber(random), (uint)AnyNumber(random)),
         PeerOperation.Clear or PeerOperation.RemoveTag or PeerOperation.RemovePrefix when IsYes(random) =>
             new InvalidationRound(AnyNumber(random), AnyOf<RelayMode>(random))

@@ -186,6 +186,13 @@ internal sealed record MessageKind(
         yield return new(PeerOperation.Replicate, "g", header, [item with { State = state }]);
         state = new PeerEntryState(1) { IsRemoved = true, IsDropped = true };
         yield return new(PeerOperation.Replicate, "g", header, [item with { State = state }]);
+        state = new PeerEntryState(1) { Load = new PeerLoadState(2, 3, 4, IsExpired: true, IsPurged: false) };
+        yield return new(PeerOperation.Replicate, "g", header, [item with { State = state }]);
+        state = state with { Load = state.Load with { IsPurged = true } };
+        yield return new(PeerOperation.Replicate, "g", header, [item with { State = state }]);
+        var load = new LoadLeaseWrite(1, Reload: new ReloadPolicy { StaleWhileRevalidate = 2, OriginStamp = 3 });
+        yield return new(PeerOperation.SetWithLoadLease, "g", header, [item with { Detail = load }]);
+        yield return new(PeerOperation.Delete, "g", header, [item with { Detail = SoftPurge.Instance }]);
         yield return new(PeerOperation.Get, "g", header, [item with { ReadOptions = new(Start: ^1) }]);
 
         var frame = new ByteWriter();
@@ -204,12 +211,18 @@ internal sealed record MessageKind(
             Type = EntryType.Hash,
             Detail = new KeyUsage(IsHot: false, []) { Tags = [new byte[] { 3 }] },
         };
+        var revalidated = new PeerResult(PeerStatus.Found)
+        {
+            CacheStatus = new CacheStatus(CacheStatusKind.Revalidated),
+            ETagVersion = 3,
+        };
         return Enumerable.Range(0, 6_000)
             .Select(_ => RandomMessages.AnyReply(random))
             .Select(reply => reply with
             {
                 Results = [.. reply.Results.Take(1).Select(each => each with { IsNotLoaded = random.Next(2) == 0 })],
             })
-            .Append(new PeerReply(1, 2, [unusual]));
+            .Append(new PeerReply(1, 2, [unusual]))
+            .Append(new PeerReply(1, 2, [revalidated]));
     }
 }

@@ -166,6 +166,7 @@ internal sealed class InboundConnection : IPeer
         if (hello!.HasClientRole && !TryStartSession(hello.Peer.Name)) return false;
         _handshakeTimer.Dispose();
         Version = HelloMessage.NegotiateVersion(self, hello.Peer)!.Value;
+        Multiplexer.IsCurrentProtocol = Version >= ProtocolVersions.Current;
         IsAddressedByName = hello.RecipientName.Length > 0;
         if (!hello.HasClientRole && hello.Peer.Name.Length > 0) RegisterMember(hello.Peer.Name);
         _writer.Open(_stream, answer.ToBytes(), _context.Handler.Watermarks);

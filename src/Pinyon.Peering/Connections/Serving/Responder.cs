@@ -133,6 +133,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         // 2. Run the handler. Most requests complete synchronously and are answered here.
         request.BudgetTimeout = GetBudgetTimeout(request.Header);
         request.SendingMember = SendingMember;
+        request.IsFromPreviousRelease = !connection.IsCurrentProtocol;
         CancellationTokenSource? cancellation = operation.IsCancellable() ? RentCancellationSource() : null;
         CancellationToken token = cancellation?.Token ?? closing;
         bool mustWait = isDetached || MustAwaitReader(operation);
@@ -208,6 +209,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
 
             request.BudgetTimeout = deadline.Remaining;
             request.SendingMember = SendingMember;
+            request.IsFromPreviousRelease = !connection.IsCurrentProtocol;
             return await Handler.HandleAsync(request, token);
         }
         finally
@@ -269,6 +271,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
 
     private void SendReply(uint requestId, PeerReply reply, int requestBytes)
     {
+        if (!connection.IsCurrentProtocol) PreviousProtocol.Downgrade(reply.Results);
         long valueBytes = 0;
         foreach (ref readonly PeerResult result in reply.Results.AsSpan()) valueBytes += result.Bytes;
         bool mayFit = reply.IsStreamed ? reply.Results[0].Length == 0 : valueBytes <= FrameHeader.MaxSmallLength;

@@ -33,7 +33,12 @@ public sealed class CacheEntryStream : Stream
     /// <inheritdoc cref="CacheEntry.IsStale"/>
     public bool IsStale => _entry.IsStale;
 
+    /// <inheritdoc cref="CacheEntry.Status"/>
+    public CacheEntryStatus Status => _entry.Status;
+
     internal CacheStatus CacheStatus => _entry.CacheStatus;
+
+    internal ulong ETagVersion => _entry.ETagVersion;
 
     internal EntryType Type => _entry.Type;
 

@@ -123,6 +123,10 @@ internal sealed class NodeInstruments : IDisposable
             group => group.LoadsDeduplicated);
         AddGroupCounter(
             "pinyon.loads.errors", "{load}", "Loads that failed or timed out.", group => group.LocalLoadErrors);
+        AddGroupCounter("pinyon.loads.bytes", "By", "Bytes of the loaded values.", group => group.Loader.Bytes);
+        AddGroupCounter("pinyon.stale_answers", "{key}",
+            "Reads that this node answered with an expired value. They count as misses.",
+            group => group.StaleAnswers);
         AddGroupCounter(
             "pinyon.writes", "{entry}", "Entries written to the store on this node.", group => group.Store.Writes);
         AddGroupCounter("pinyon.evictions", "{entry}",

@@ -33,6 +33,7 @@ internal sealed class NodeMeter : IDisposable
     private readonly Histogram<double> _requestDuration;
     private readonly Histogram<double> _peerCallDuration;
     private readonly Histogram<double> _peerRequestDuration;
+    private readonly Histogram<double> _loadDuration;
     private readonly string _nodeName;
     private readonly TimeProvider _time;
 
@@ -52,6 +53,8 @@ internal sealed class NodeMeter : IDisposable
             "pinyon.peer.call.duration", "Duration of calls to other members, from sending to receiving the reply.");
         _peerRequestDuration = CreateDurationHistogram(
             "pinyon.peer.request.duration", "Time that this node takes to handle requests from other members.");
+        _loadDuration = CreateDurationHistogram(
+            "pinyon.load.duration", "Duration of this node's loads, without their time in the queue, by result.");
     }
 
     /// <summary>
@@ -118,6 +121,18 @@ internal sealed class NodeMeter : IDisposable
             ? Activities.StartActivity($"{name} {group}", ActivityKind.Server, sender)
             : null;
         return StartMeasurement(_peerRequestDuration, activity, name, group);
+    }
+
+    /// <summary>Records the duration and the result of the load of one key.</summary>
+    public void RecordLoad<T>(string group, T result, TimeSpan duration)
+        where T : struct, Enum
+    {
+        if (!_loadDuration.Enabled) return;
+        _loadDuration.Record(
+            duration.TotalSeconds,
+            new("pinyon.node", _nodeName),
+            new("pinyon.group", group),
+            new("pinyon.result", SnakeCase<T>.Of(result)));
     }
 
     /// <summary>Publishes the statistics of <paramref name="node"/> as observable instruments on this meter.</summary>

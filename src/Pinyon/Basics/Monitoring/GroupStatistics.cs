@@ -15,9 +15,13 @@ public readonly record struct GroupStatistics
     public long Gets { get; init; }
 
     /// <summary>
-    /// The number of key lookups that were served from this node's memory, including cached "not found" results.
+    /// The number of key lookups that were served from this node's memory, including cached "not found" results,
+    /// but not <see cref="StaleAnswers"/>.
     /// </summary>
     public long Hits { get; init; }
+
+    /// <summary>The number of key lookups that this node answered with an expired value.</summary>
+    public long StaleAnswers { get; init; }
 
     /// <summary>
     /// The number of keys that this node was asked to load, before concurrent requests for one key are merged.
@@ -97,6 +101,9 @@ public readonly record struct GroupStatistics
     /// members' caching of this node's entries.
     /// </summary>
     public NearCacheStatistics NearCache { get; init; }
+
+    /// <summary>The outcomes, bytes and duration of the loader's calls.</summary>
+    public LoaderStatistics Loader { get; init; }
 
     /// <summary>The group's replication statistics.</summary>
     public ReplicaStatistics Replicas { get; init; }

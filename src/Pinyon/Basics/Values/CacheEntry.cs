@@ -29,13 +29,23 @@ public readonly record struct CacheEntry
     /// <summary>The number of bytes at the start of the value that the reader has asked to leave out.</summary>
     internal int OmittedLength { get; init; }
 
-    /// <summary>Whether the value is stale or private.</summary>
+    /// <summary>The details of <see cref="Status"/>.</summary>
     internal CacheStatus CacheStatus { get; init; }
+
+    /// <summary>The version that is the entry's ETag: <see cref="Version"/>, or that before a revalidation.</summary>
+    internal ulong ETagVersion
+    {
+        get => field == 0 ? Version : field;
+        init;
+    }
 
     /// <summary>The data type. Only the export of a collection reads a value that is not a string.</summary>
     internal EntryType Type { get; init; }
 
-    /// <summary>Whether the value has expired, and is returned under <see cref="GroupOptions.StaleIfError"/>.</summary>
+    /// <summary>Whether the value was a hit, loaded, revalidated, stale or uncacheable.</summary>
+    public CacheEntryStatus Status => IsStale ? CacheEntryStatus.Stale : CacheStatus.Summary;
+
+    /// <summary>Whether <see cref="Status"/> is <see cref="CacheEntryStatus.Stale"/>.</summary>
     public bool IsStale
     {
         get => field || CacheStatus.IsStale;

@@ -102,7 +102,8 @@ public sealed record LoadResult
 
     private bool MayBeServedStale => StaleIfError > TimeSpan.Zero || StaleWhileRevalidate > TimeSpan.Zero;
 
-    internal CacheStatus CacheStatus => new(IsPrivate ? CacheStatusKind.Private : CacheStatusKind.Fresh);
+    /// <summary>The ETag version of the entry whose value the origin has confirmed, or 0 for a new value.</summary>
+    internal ulong ETagVersion { get; init; }
 
     internal ReadOnlyMemory<byte> Bytes { get; private init; }
 

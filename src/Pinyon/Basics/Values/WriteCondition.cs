@@ -35,7 +35,8 @@ public readonly record struct WriteCondition
 
     /// <summary>
     /// Returns a condition that holds only if the entry's <see cref="CacheEntry.Version"/> equals
-    /// <paramref name="version"/> (compare-and-set).
+    /// <paramref name="version"/> (compare-and-set). After the origin has confirmed a loaded value, the version with
+    /// which that value was first loaded matches too.
     /// </summary>
     public static WriteCondition IfVersion(ulong version) => new(Condition.IfVersion, version);
 

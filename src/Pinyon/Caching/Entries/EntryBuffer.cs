@@ -120,6 +120,8 @@ internal ref struct EntryBuffer : IEntrySink
         header.PrefixLength = prefix.Length;
         header.Type = prefix.Type;
         header.IsProvisional = prefix.IsProvisional;
+        header.OriginStamp = prefix.OriginStamp;
+        header.ETagVersion = prefix.ETagVersion;
         if (prefix.IsNegative) header.State = EntryState.NegativeHit;
         if (prefix.RefreshAt == 0) return;
 
@@ -128,8 +130,15 @@ internal ref struct EntryBuffer : IEntrySink
         if (!header.IsRefreshDue || prefix.ExpiresAt == 0 || header.ReadAt < prefix.ExpiresAt) return;
 
         header.State = EntryState.Stale;
-        long servedUntil = header.RemoveAt - (prefix.Validator.IsEmpty ? 0 : ExpirationPolicy.RevalidationPeriod);
-        long staleSeconds = 1 + ((header.ReadAt - prefix.ExpiresAt) / TimeSpan.MillisecondsPerSecond);
-        if (header.ReadAt < servedUntil) header.CacheStatus = new(CacheStatusKind.Stale, (uint)staleSeconds);
+        long expiredFor = header.ReadAt - prefix.ExpiresAt;
+        uint seconds = (uint)(1 + (expiredFor / TimeSpan.MillisecondsPerSecond));
+        if (expiredFor < prefix.StaleWhileRevalidate)
+        {
+            header.CacheStatus = new(CacheStatusKind.StaleWhileRevalidate, seconds);
+        }
+        else if (expiredFor < prefix.GetStaleIfError(header.RemoveAt))
+        {
+            header.CacheStatus = new(CacheStatusKind.Stale, seconds);
+        }
     }
 }

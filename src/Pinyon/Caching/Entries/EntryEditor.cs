@@ -57,15 +57,10 @@ internal sealed class EntryEditor(
         TimeToIdle = times.GetTimeToIdle(timeToIdle),
     };
 
-    /// <summary>Stores a value, or the large value in <paramref name="copy"/>, with the attributes.</summary>
+    /// <summary>Stores a value with the attributes.</summary>
     public WriteResult Write(
-        in KeySpan key,
-        ReadOnlySpan<byte> value,
-        in EntryAttributes attributes,
-        in WriteOptions options,
-        UncommittedEntry? copy = null) =>
-        writer.Write(
-            key, attributes.ToPrefix(), value, attributes.AddTo(options), reader.KeyLocks.GetTime(key.Hash), copy);
+        in KeySpan key, ReadOnlySpan<byte> value, in EntryAttributes attributes, in WriteOptions options) =>
+        writer.Write(key, attributes.ToPrefix(), value, attributes.AddTo(options), reader.KeyLocks.GetTime(key.Hash));
 
     /// <summary>
     /// Changes the length and some ranges of a value. The change is made in place if the value fits its memory and
@@ -92,10 +87,11 @@ internal sealed class EntryEditor(
         if (length > writer.GetMaxBytes(attributes.Type)) return WriteStatus.TooLarge;
         bool keepsPrefix = old.VisibleVersion != 0 && !old.HasLoaderState;
         PeerPatch? patch = keepsPrefix && length >= old.Length ? Describe(key, old, ranges) : null;
-        bool isInPlace = keepsPrefix && writer.TryPatch(key, old, length, ranges, attributes.AddTo(options));
+        WriteOptions complete = attributes.AddTo(options);
+        bool isInPlace = keepsPrefix && writer.TryPatch(key, old, length, ranges, complete);
         WriteStatus status = isInPlace
             ? WriteStatus.Stored
-            : Rewrite(key, old, key, length, ranges, attributes, options, maxBufferLength).Status;
+            : Rewrite(key, old, key, length, ranges, attributes.ToPrefix(), complete, maxBufferLength).Status;
         return Report(key, patch, options, status);
     }
 
@@ -114,7 +110,44 @@ internal sealed class EntryEditor(
         in EntryAttributes attributes,
         in WriteOptions options,
         int maxBufferLength) =>
-        Rewrite(source, old, target, old.Length, ranges: default, attributes, options, maxBufferLength);
+        Rewrite(
+            source, old, target, old.Length, ranges: default, attributes.ToPrefix(), attributes.AddTo(options),
+            maxBufferLength);
+
+    /// <summary>
+    /// Replaces an entry by an expired copy that only stale-if-error can return. The copy has no validator, so the
+    /// origin must send the whole value again.
+    /// </summary>
+    /// <param name="key">The key of the entry, whose lock the caller holds.</param>
+    /// <param name="options">The version of the copy, and the condition.</param>
+    /// <returns>False if nothing was changed, because no such value exists, or its copy does not fit.</returns>
+    public bool TryPurge(in CacheKey key, in WriteOptions options)
+    {
+        var buffer = new EntryBuffer(maxLength: 0);
+        reader.Peek(key, ref buffer, out EntryHeader old);
+        if (old is not { State: EntryState.Found or EntryState.Stale, Type: EntryType.String }) return false;
+
+        // The stale-if-error period starts now, unless it has started already.
+        bool expires = old.ExpiresAt != 0;
+        long staleIfError = expires ? buffer.Prefix.GetStaleIfError(old.RemoveAt) : times.StaleIfError;
+        long expiresAt = expires ? Math.Min(old.ExpiresAt, old.ReadAt) : old.ReadAt;
+        long removeAt = TimeMath.SaturatingAdd(expiresAt, staleIfError);
+        if (removeAt <= old.ReadAt) return false;
+
+        var prefix = new EntryPrefix
+        {
+            IsPurged = true,
+            RefreshAt = expiresAt,
+            ExpiresAt = expiresAt,
+            OriginStamp = old.OriginStamp,
+            ContentType = buffer.Prefix.ContentType,
+            Tags = buffer.Prefix.Tags,
+        };
+        WriteOptions complete = options with { Flags = old.Flags, ExpiresAt = removeAt, TimeToIdle = old.TimeToIdle };
+        old.State = EntryState.Found;
+        return Rewrite(key, old, key, old.Length, ranges: default, prefix, complete, PeerResult.MaxInlineValueLength)
+            .Status is WriteStatus.Stored;
+    }
 
     /// <summary>
     /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
@@ -131,7 +164,10 @@ internal sealed class EntryEditor(
         var buffer = new EntryBuffer(maxLength: 0);
         reader.Peek(key, ref buffer, out EntryHeader current);
         if (current.Version != old.Version) return WriteStatus.ConditionFailed;
-        EntryPrefix prefix = buffer.Prefix with { IsProvisional = false };
+
+        // The prefix is overwritten in place, so an ETag version is replaced instead of removed.
+        ulong eTagVersion = old.ETagVersion == 0 ? 0 : options.Version;
+        EntryPrefix prefix = buffer.Prefix with { IsProvisional = false, ETagVersion = eTagVersion };
         if (old.RefreshAt == 0) return writer.Expire(key, options, prefix.Encode([])).Status;
 
         // An entry that is scheduled for a background refresh also stores its refresh and expiration times in its
@@ -182,7 +218,7 @@ internal sealed class EntryEditor(
         in CacheKey target,
         int length,
         PatchRanges ranges,
-        in EntryAttributes attributes,
+        in EntryPrefix prefix,
         in WriteOptions options,
         int maxBufferLength)
     {
@@ -190,14 +226,14 @@ internal sealed class EntryEditor(
         bool isLarge = length > PeerResult.MaxInlineValueLength;
 
         // A string that grows gets room for further appends. A collection leaves such room within its value.
-        bool isAppend = oldVersion != 0 && length > old.Length && attributes.Type is EntryType.String;
+        bool isAppend = oldVersion != 0 && length > old.Length && prefix.Type is EntryType.String;
         int spareBytes = isAppend && !options.IsReserved ? Math.Min(length / 8, UncommittedEntry.MaxSpareBytes) : 0;
         WriteResult result = isLarge
-            ? CopyInStore(source, target, oldVersion, length, spareBytes, ranges, attributes, options)
+            ? CopyInStore(source, target, oldVersion, length, spareBytes, ranges, prefix, options)
             : new WriteResult(WriteStatus.TooLarge, 0);
         if (result.Status is not WriteStatus.Stored && isLarge && spareBytes > 0)
         {
-            result = CopyInStore(source, target, oldVersion, length, spareBytes: 0, ranges, attributes, options);
+            result = CopyInStore(source, target, oldVersion, length, spareBytes: 0, ranges, prefix, options);
         }
 
         if (result.Status is WriteStatus.Stored or WriteStatus.ConditionFailed) return result;
@@ -218,7 +254,7 @@ internal sealed class EntryEditor(
 
             value[retained..].Clear();
             ranges.ApplyTo(value);
-            return Write(target, value, attributes, options);
+            return writer.Write(target, prefix, value, options, reader.KeyLocks.GetTime(target.Hash));
         }
         finally
         {
@@ -234,21 +270,20 @@ internal sealed class EntryEditor(
         int length,
         int spareBytes,
         PatchRanges ranges,
-        in EntryAttributes attributes,
+        in EntryPrefix prefix,
         in WriteOptions options)
     {
-        EntryPrefix prefix = attributes.ToPrefix();
         byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
 
         // A collection can be too large for a buffer, so its copy must not depend on other transfers.
-        bool ignoresQuota = attributes.Type is not EntryType.String && length > MaxOrdinaryCopyLength;
+        bool ignoresQuota = prefix.Type is not EntryType.String && length > MaxOrdinaryCopyLength;
         using Lock.Scope scope = ignoresQuota ? LargeBufferLock.Enter() : default;
         UncommittedEntry? copy = largeValues.TryCopyPatched(
             source, target, oldVersion, prefixBytes, length, spareBytes, ranges, ignoresQuota);
         if (copy is null) return new WriteResult(WriteStatus.TooLarge, 0);
         try
         {
-            return Write(target, default, attributes, options, copy);
+            return writer.Write(target, prefix, default, options, reader.KeyLocks.GetTime(target.Hash), copy);
         }
         finally
         {

@@ -21,6 +21,12 @@ internal struct EntryHeader
     /// <summary>The version of the stored entry, even if it is invalidated or stale.</summary>
     public ulong Version;
 
+    /// <inheritdoc cref="EntryPrefix.ETagVersion"/>
+    public ulong ETagVersion;
+
+    /// <inheritdoc cref="EntryPrefix.OriginStamp"/>
+    public ulong OriginStamp;
+
     /// <summary>The length of the value in bytes, without the <see cref="EntryPrefix"/>.</summary>
     public int Length;
 
@@ -41,7 +47,7 @@ internal struct EntryHeader
 
     public long TimeToIdle;
 
-    /// <summary>Marks a value that has expired but is within its stale-if-error period.</summary>
+    /// <summary>Marks a value that has expired, but that a read may still return.</summary>
     public CacheStatus CacheStatus;
 
     /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
@@ -62,8 +68,8 @@ internal struct EntryHeader
     /// <summary>The version that conditional writes compare against, which is 0 unless the entry was found.</summary>
     public readonly ulong VisibleVersion => State is EntryState.Found ? Version : 0;
 
-    /// <summary>Whether the prefix has a refresh time or a provisional mark, which a caller's write changes.</summary>
-    public readonly bool HasLoaderState => RefreshAt != 0 || IsProvisional;
+    /// <summary>Whether the prefix has a load section or a provisional mark, which a caller's write changes.</summary>
+    public readonly bool HasLoaderState => ((ulong)RefreshAt | OriginStamp | ETagVersion) != 0 || IsProvisional;
 
     /// <summary>The cause of a miss, if the store still has the expired or invalidated entry.</summary>
     public readonly MissCause? KnownMissCause => State switch

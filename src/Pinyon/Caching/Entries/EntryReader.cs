@@ -7,7 +7,7 @@ namespace Pinyon.Entries;
 
 /// <summary>
 /// Reads entries from a group's store. Separates each value from the metadata stored in front of it
-/// (<see cref="EntryPrefix"/>), and hides entries that have been invalidated or have expired.
+/// (<see cref="EntryPrefix"/>), and hides entries that are invalidated, expired, or from another origin.
 /// </summary>
 /// <remarks>
 /// Only the methods that serve a client's read count as an access, which restarts the time to idle and protects the
@@ -20,6 +20,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
     /// <summary>The failures of the group's origin, or null if stale entries are never served.</summary>
     public OriginHealth? Origin { get; init; }
+
+    /// <summary>The group's options, whose origin stamp can change, or null if the group has no origin.</summary>
+    public GroupOptions? Options { private get; init; }
 
     /// <summary>The locks of the group's keys.</summary>
     public KeyLockTable KeyLocks { get; } = new(time);
@@ -140,13 +143,20 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     }
 
     /// <summary>
-    /// Turns a stale entry into a hit that needs a background reload, if its origin fails. Only reads may do so.
+    /// Turns a stale entry into a hit that needs a background reload, if the entry is within its
+    /// stale-while-revalidate period, or if its origin fails. Only reads may do so.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void ApplyStaleIfError(ulong keyHash, ref EntryHeader entry)
     {
-        if (entry.CacheStatus.IsStale && Origin?.IsFailing(keyHash) is true) entry.State = EntryState.Found;
+        if (entry.State is not EntryState.Stale) return;
+        if (MayServeStale(keyHash, entry.CacheStatus)) entry.State = EntryState.Found;
     }
+
+    /// <summary>Returns whether an entry with a stamp was loaded from another origin than the group has now.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool IsFromOtherOrigin(ulong originStamp) =>
+        originStamp != 0 && Options is { OriginStamp: not 0 and var own } && own != originStamp;
 
     /// <inheritdoc cref="EntryStore.TryReadRange"/>
     public bool TryReadRange(in CacheKey key, ulong version, long valueOffset, Span<byte> target) =>
@@ -224,7 +234,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         var prefix = EntryPrefix.Read(stored);
         bool isStale = prefix is { RefreshAt: not 0, ExpiresAt: not 0 }
             && time.Now >= Math.Max(prefix.RefreshAt, prefix.ExpiresAt);
-        return !prefix.IsNegative && !isStale && !watermarks.IsInvalidated(info.Version, entry.Key, slot, prefix.Tags);
+        if (prefix.IsNegative || isStale || IsFromOtherOrigin(prefix.OriginStamp)) return false;
+        return !watermarks.IsInvalidated(info.Version, entry.Key, slot, prefix.Tags);
     }
 
     /// <summary>Returns the data type of an entry found by a scan.</summary>
@@ -252,6 +263,16 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             || watermarks.IsInvalidatedByTag(version, tags);
     }
 
+    private static void Hide(ref EntryHeader entry)
+    {
+        entry.State = EntryState.Absent;
+        entry.Type = default;
+        entry.CacheStatus = default;
+    }
+
+    private bool MayServeStale(ulong keyHash, CacheStatus status) =>
+        status.Kind is CacheStatusKind.StaleWhileRevalidate || (status.IsStale && Origin?.IsFailing(keyHash) is true);
+
     private ReadStatus ReadUnderLock(in KeySpan key, long now, ref EntryBuffer buffer)
     {
         using (KeyLocks.GetLock(key.Hash).Enter()) return store.Read(key.StoreKey, now, ref buffer);
@@ -267,6 +288,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         }
 
         buffer.Decode(now, out entry);
+        if (IsFromOtherOrigin(entry.OriginStamp)) Hide(ref entry);
         if (entry.Version <= watermarks.Highest) ApplyWatermarks(key, buffer, ref entry);
     }
 
@@ -274,9 +296,6 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     private void ApplyWatermarks(in KeySpan key, in EntryBuffer buffer, ref EntryHeader entry)
     {
         entry.IsExpired = entry.Version <= watermarks.Expired;
-        if (!watermarks.IsInvalidated(entry.Version, key.Bytes, key.Slot, buffer.Prefix.Tags)) return;
-        entry.State = EntryState.Absent;
-        entry.Type = default;
-        entry.CacheStatus = default;
+        if (watermarks.IsInvalidated(entry.Version, key.Bytes, key.Slot, buffer.Prefix.Tags)) Hide(ref entry);
     }
 }

@@ -3,7 +3,7 @@ namespace Pinyon.Entries;
 /// <summary>The state of a key, as determined by a lookup in the local store.</summary>
 internal enum EntryState : byte
 {
-    /// <summary>The key has no entry, or its entry has been invalidated.</summary>
+    /// <summary>The key has no entry, or its entry has been invalidated or comes from another origin.</summary>
     Absent,
 
     /// <summary>The key has a valid value.</summary>
@@ -13,7 +13,7 @@ internal enum EntryState : byte
     NegativeHit,
 
     /// <summary>
-    /// The value's time to live has passed. The value is retained for stale-if-error or for a conditional reload.
+    /// The value's time to live has passed. The value is retained for stale answers or for a conditional reload.
     /// </summary>
     Stale,
 }

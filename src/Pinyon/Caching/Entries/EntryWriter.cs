@@ -21,7 +21,7 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
 
     /// <summary>
     /// Whether the store has ever received an entry that only a loader produces: a negative cache entry, a provisional
-    /// entry, or an entry with a refresh time. The loader may have run on another member.
+    /// entry, or an entry with a load section. The loader may have run on another member.
     /// </summary>
     public bool HasLoadedEntries { get; private set; }
 
@@ -80,8 +80,7 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
         in KeySpan key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions unmarked, long now,
         UncommittedEntry? received)
     {
-        bool isLoaded = prefix.IsNegative || prefix.IsProvisional || prefix.RefreshAt != 0;
-        if (isLoaded && !HasLoadedEntries) HasLoadedEntries = true;
+        if (prefix.IsFromLoad && !HasLoadedEntries) HasLoadedEntries = true;
 
         WriteOptions options = unmarked with { IsMarked = true };
         if (received is not null) return store.Write(received, options, now);

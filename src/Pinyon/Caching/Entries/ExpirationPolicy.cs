@@ -1,3 +1,5 @@
+using Pinyon.Values;
+
 namespace Pinyon.Entries;
 
 /// <summary>
@@ -25,29 +27,49 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     public const long RevalidationPeriod = 600_000;
 
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
-    private readonly long _refreshAfter = TimeMath.ToMilliseconds(options.RefreshAfter);
-    private readonly long _notFoundTimeToLive = TimeMath.ToMilliseconds(options.NotFoundTimeToLive);
-    private readonly long _loadedTimeToLive = TimeMath.ToMilliseconds(options.LoadedTimeToLive);
-    private long _timeToLive = TimeMath.ToMilliseconds(options.WrittenTimeToLive);
-    private long _timeToIdle = TimeMath.ToMilliseconds(options.TimeToIdle);
+    private volatile Defaults _defaults = new(options);
 
-    public long StaleIfError { get; } = TimeMath.ToMilliseconds(options.StaleIfError);
+    public long StaleIfError => _defaults.StaleIfError;
 
-    /// <summary>Adopts a new default time to live and time to idle, for the entries that are written next.</summary>
-    public void SetDefaults(GroupOptions changed)
-    {
-        Volatile.Write(ref _timeToLive, TimeMath.ToMilliseconds(changed.WrittenTimeToLive));
-        Volatile.Write(ref _timeToIdle, TimeMath.ToMilliseconds(changed.TimeToIdle));
-    }
+    /// <inheritdoc cref="GroupOptions.OriginStamp"/>
+    public ulong OriginStamp => options.OriginStamp;
 
-    public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_timeToLive);
+    /// <summary>Whether the strings that callers set get <see cref="GetReloadPolicyOfSet"/>.</summary>
+    public bool ReloadsSets => _defaults.ReloadsSets;
 
-    public long GetLoadedTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_loadedTimeToLive);
+    /// <summary>Adopts the times of changed options, for the entries that are written next.</summary>
+    public void SetDefaults(GroupOptions changed) => _defaults = new(changed);
 
-    public long GetTimeToIdle(long requested) => requested != 0 ? requested : _timeToIdle;
+    public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_defaults.TimeToLive);
 
-    public long GetRefreshAfter() => _jitter.Shorten(_refreshAfter);
+    public long GetLoadedTimeToLive(long requested) =>
+        requested != 0 ? requested : _jitter.Shorten(_defaults.LoadedTimeToLive);
+
+    public long GetTimeToIdle(long requested) => requested != 0 ? requested : _defaults.TimeToIdle;
+
+    public long GetRefreshAfter() => _jitter.Shorten(_defaults.RefreshAfter);
 
     public long GetNotFoundTimeToLive(long requested) =>
-        requested != 0 ? requested : _jitter.Shorten(_notFoundTimeToLive);
+        requested != 0 ? requested : _jitter.Shorten(_defaults.NotFoundTimeToLive);
+
+    /// <summary>Returns the policy with which a string that a caller sets is reloaded like a loaded value.</summary>
+    public ReloadPolicy GetReloadPolicyOfSet() => new(GetRefreshAfter(), StaleIfError, IsExpired: false);
+
+    private sealed class Defaults(GroupOptions group)
+    {
+        public long TimeToLive { get; } = TimeMath.ToMilliseconds(group.WrittenTimeToLive);
+
+        public long LoadedTimeToLive { get; } = TimeMath.ToMilliseconds(group.LoadedTimeToLive);
+
+        public long NotFoundTimeToLive { get; } = TimeMath.ToMilliseconds(group.NotFoundTimeToLive);
+
+        public long TimeToIdle { get; } = TimeMath.ToMilliseconds(group.TimeToIdle);
+
+        public long RefreshAfter { get; } = TimeMath.ToMilliseconds(group.RefreshAfter);
+
+        public long StaleIfError { get; } = TimeMath.ToMilliseconds(group.StaleIfError);
+
+        public bool ReloadsSets { get; } =
+            group.HasLoader && (group.RefreshAfter is not null || group.StaleIfError > TimeSpan.Zero);
+    }
 }

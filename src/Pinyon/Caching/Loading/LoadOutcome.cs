@@ -35,8 +35,11 @@ internal sealed record LoadOutcome(
     /// <summary>The data type of the value. It is a string unless the key was already cached.</summary>
     public EntryType Type { get; init; }
 
-    /// <summary>Whether the value is stale or private.</summary>
+    /// <summary>Where the value comes from.</summary>
     public CacheStatus CacheStatus { get; init; }
+
+    /// <inheritdoc cref="Entries.EntryPrefix.ETagVersion"/>
+    public ulong ETagVersion { get; init; }
 
     /// <summary>Whether the value was already cached, and should be reloaded in the background.</summary>
     public bool IsRefreshDue { get; init; }

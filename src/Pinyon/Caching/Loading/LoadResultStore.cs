@@ -82,6 +82,7 @@ internal sealed class LoadResultStore(
         return notModified.WithValue(buffer.Value) with
         {
             Validator = notModified.Validator ?? validator,
+            ETagVersion = entry.ETagVersion == 0 ? entry.Version : entry.ETagVersion,
             Flags = entry.Flags,
             ContentType = buffer.ContentType,
             Tags = buffer.Prefix.Tags.IsEmpty
@@ -106,12 +107,9 @@ internal sealed class LoadResultStore(
         if (!result.SupersedesEntry) return LookupStale(key) ?? LoadOutcome.FromFailure(result);
 
         var entry = new LoadedEntry(result, times);
-        LoadOutcome outcome = result.IsFailure ? LoadOutcome.FromFailure(result) : entry.ToOutcome(version);
-        if (!shouldStore) return outcome;
-
-        if (entry.IsStorable) WriteIfNewer(key, version, entry, result.Validator);
-        else RemoveSuperseded(key, version);
-        return outcome;
+        if (shouldStore && entry.IsStorable) entry.IsStorable = TryWrite(key, version, entry, result.Validator);
+        if (shouldStore && !entry.IsStorable) RemoveSuperseded(key, version);
+        return result.IsFailure ? LoadOutcome.FromFailure(result) : entry.ToOutcome(version);
     }
 
     /// <summary>
@@ -122,36 +120,39 @@ internal sealed class LoadResultStore(
     public bool RemoveSuperseded(in CacheKey key, ulong version) =>
         writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer)).Status is WriteStatus.Removed;
 
-    private static string? GetValidator(in EntryHeader entry, in EntryBuffer buffer) =>
-        entry.State is EntryState.Absent || buffer.Prefix.Validator.IsEmpty
-            ? null
-            : Encoding.ASCII.GetString(buffer.Prefix.Validator);
-
     private static LoadOutcome ToOutcome(in EntryHeader entry, in EntryBuffer buffer) =>
         new(LoadStatus.Found, buffer.Value, entry.Flags, entry.Version, entry.TimeToLive, buffer.ContentType)
         {
             Type = entry.Type,
             CacheStatus = entry.CacheStatus,
+            ETagVersion = entry.ETagVersion,
             IsRefreshDue = entry.IsRefreshDue,
         };
 
-    private void WriteIfNewer(in CacheKey key, ulong version, LoadedEntry entry, string? validator)
+    // Only the origin that has issued a validator may be asked about it. Another one could confirm it by coincidence.
+    private string? GetValidator(in EntryHeader entry, in EntryBuffer buffer)
+    {
+        bool isUsable = entry.State is not EntryState.Absent && entry.OriginStamp == times.OriginStamp;
+        return isUsable && !buffer.Prefix.Validator.IsEmpty ? Encoding.ASCII.GetString(buffer.Prefix.Validator) : null;
+    }
+
+    // Stores an entry unless the key has a newer one. Returns false if the entry does not fit.
+    private bool TryWrite(in CacheKey key, ulong version, LoadedEntry entry, string? validator)
     {
         ReloadTimes reload = entry.Reload.GetTimes(entry.TimeToLive, time.Now);
         var prefix = new EntryPrefix
         {
             IsNegative = entry.IsNegative,
             IsProvisional = WouldBeProvisional(key),
-            RefreshAt = reload.RefreshAt,
-            ExpiresAt = reload.ExpiresAt,
+            ETagVersion = entry.ETagVersion,
             Validator = validator is null ? [] : Encoding.ASCII.GetBytes(validator),
             ContentType = ContentTypeCodec.Encode(entry.Value.ContentType),
             Tags = TagList.Encode(entry.Value.Tags!),
         };
         var options =
             new WriteOptions(version, entry.Value.Flags, reload.RemoveAt, entry.TimeToIdle, When: Condition.IfNewer);
-        WriteStatus status = writer.Write(key, prefix, entry.Value.Bytes.Span, options, time.Now).Status;
-        if (status is WriteStatus.TooLarge or WriteStatus.OutOfMemory) RemoveSuperseded(key, version);
+        WriteStatus status = writer.Write(key, prefix.With(reload), entry.Value.Bytes.Span, options, time.Now).Status;
+        return status is not (WriteStatus.TooLarge or WriteStatus.OutOfMemory);
     }
 
     /// <summary>

@@ -9,11 +9,12 @@ namespace Pinyon.Loading;
 /// </summary>
 internal sealed class LoadedEntry
 {
-    private readonly CacheStatus _cacheStatus;
+    private readonly bool _isPrivate;
 
     public LoadedEntry(LoadResult result, ExpirationPolicy times)
     {
-        _cacheStatus = result.CacheStatus;
+        _isPrivate = result.IsPrivate;
+        ETagVersion = result.ETagVersion;
         IsNegative = result.Status is LoadStatus.NotFound;
         bool isUnlimited = result.TimeToLive == Timeout.InfiniteTimeSpan;
         long timeToLive = isUnlimited ? 0 : TimeMath.ToMilliseconds(result.TimeToLive);
@@ -21,6 +22,7 @@ internal sealed class LoadedEntry
         {
             Value = new CacheValue { Tags = result.Tags };
             TimeToLive = isUnlimited ? 0 : times.GetNotFoundTimeToLive(timeToLive);
+            Reload = new ReloadPolicy { OriginStamp = times.OriginStamp };
             IsStorable = result.IsStorable && (isUnlimited || TimeToLive != 0);
             return;
         }
@@ -35,8 +37,13 @@ internal sealed class LoadedEntry
         if (isExpired || !result.IsCacheable) TimeToLive = 1;
         else if (!isUnlimited) TimeToLive = times.GetLoadedTimeToLive(timeToLive);
         TimeToIdle = times.GetTimeToIdle(TimeMath.ToMilliseconds(result.TimeToIdle));
-        Reload = new ReloadPolicy(times.GetRefreshAfter(), retention, isExpired);
-        IsStorable = result.IsStorable && (!isExpired || retention != 0);
+        Reload = new ReloadPolicy(times.GetRefreshAfter(), retention, isExpired)
+        {
+            StaleWhileRevalidate = TimeMath.ToMilliseconds(result.StaleWhileRevalidate),
+            OriginStamp = times.OriginStamp,
+        };
+        bool isRetained = retention != 0 || Reload.StaleWhileRevalidate != 0;
+        IsStorable = result.IsStorable && (!isExpired || isRetained);
     }
 
     /// <summary>The entry's bytes, flags, content type and tags.</summary>
@@ -44,7 +51,8 @@ internal sealed class LoadedEntry
 
     public bool IsNegative { get; }
 
-    public bool IsStorable { get; }
+    /// <summary>Whether the entry may be stored. It is set to false if the store has no space for it.</summary>
+    public bool IsStorable { get; set; }
 
     /// <summary>The time to live in milliseconds, or 0 for no limit.</summary>
     public long TimeToLive { get; }
@@ -52,13 +60,25 @@ internal sealed class LoadedEntry
     /// <summary>The time to idle in milliseconds, or 0 for no limit.</summary>
     public long TimeToIdle { get; }
 
+    /// <inheritdoc cref="EntryPrefix.ETagVersion"/>
+    public ulong ETagVersion { get; }
+
     public ReloadPolicy Reload { get; }
+
+    private CacheStatusKind StatusKind => this switch
+    {
+        { _isPrivate: true } => CacheStatusKind.Private,
+        { IsStorable: false } => CacheStatusKind.Uncacheable,
+        { ETagVersion: not 0 } => CacheStatusKind.Revalidated,
+        _ => CacheStatusKind.Loaded,
+    };
 
     /// <summary>Returns the outcome for the callers that waited for the load.</summary>
     public LoadOutcome ToOutcome(ulong version) => IsNegative
-        ? LoadOutcome.NotFound with { CacheStatus = _cacheStatus }
+        ? LoadOutcome.NotFound with { CacheStatus = new(StatusKind) }
         : new LoadOutcome(LoadStatus.Found, Value.Bytes, Value.Flags, version, TimeToLive, Value.ContentType)
         {
-            CacheStatus = _cacheStatus,
+            CacheStatus = new(StatusKind),
+            ETagVersion = ETagVersion,
         };
 }

@@ -108,6 +108,7 @@ internal sealed class ReadThroughLoader(
         try
         {
             await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
+            counters.StaleAnswers.Add(waiters.Count(static waiter => waiter.Outcome is { CacheStatus.IsStale: true }));
             return Array.ConvertAll(waiters, static waiter => waiter.Outcome);
         }
         finally
@@ -167,7 +168,7 @@ internal sealed class ReadThroughLoader(
             {
                 // An audit must not change how reads are served.
                 if (purpose is not LoadPurpose.Audit) RecordHealth(started[i], results[i]);
-                (results[i].IsFailure ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
+                observer.OnLoaded(started[i], results[i]);
             }
 
             completion.SetResult(results);
@@ -310,7 +311,7 @@ internal sealed class ReadThroughLoader(
 
             // Count the load only after storing the result, so that anyone who sees the counter change also finds the
             // entry.
-            (result.IsFailure ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
+            observer.OnLoaded(flight, result);
             if (flight.IsStored) observer.OnStored(flight);
         }
         catch (ObjectDisposedException) when (_isStopped != 0)
@@ -322,8 +323,9 @@ internal sealed class ReadThroughLoader(
         {
             // Report the error only to this key's callers, so that the other keys of the batch still complete. Storing
             // can fail because the value is in memory that the loader owns and may have freed.
-            counters.LocalLoadErrors.Add(1);
-            outcome = LoadOutcome.Failed(ExceptionText.GetMessage(exception));
+            var failure = LoadResult.Failed(ExceptionText.GetMessage(exception));
+            observer.OnLoaded(flight, failure);
+            outcome = LoadOutcome.FromFailure(failure);
         }
         finally
         {

@@ -154,6 +154,7 @@ internal sealed class NearCache : IDisposable
         var metadata = new EntryPrefix
         {
             Type = entry.Type,
+            ETagVersion = entry.ETagVersion,
             ContentType = ContentTypeCodec.Encode(entry.ContentType),
             Tags = entry.Detail is EntryTags tags ? TagList.Encode(tags.Tags) : default,
         };

@@ -70,7 +70,7 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
     {
         PeerUpdate update = item.Update!;
         bool exists = entry.VisibleVersion != 0;
-        if (!WriteRules.IsConditionMet(item, entry.VisibleVersion))
+        if (!WriteRules.IsConditionMet(item, entry))
         {
             return WriteRules.ConditionFailed(entry.VisibleVersion);
         }

@@ -36,6 +36,14 @@ internal sealed class EntryEventDispatcher(
         Observer?.OnChanged(flight.Key.Bytes.Span, KeyChange.Loaded);
     }
 
+    /// <summary>Counts and measures the load of one key, whether its result is stored or not.</summary>
+    public void OnLoaded(Flight flight, LoadResult result)
+    {
+        TimeSpan duration = flight.Call is { HasStarted: true } call ? node.Time.PreciseNow - call.StartedAt : default;
+        if (result.Status is not LoadStatus.Busy) node.Meter.RecordLoad(group.Name, result.Status, duration);
+        group.Counters.RecordLoad(result, duration);
+    }
+
     /// <summary>Handles the end of one call of the loader, once the loads of all its keys have completed.</summary>
     public void OnCompleted(IReadOnlyList<Flight> flights)
     {

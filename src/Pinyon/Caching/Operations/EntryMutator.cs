@@ -38,29 +38,36 @@ internal sealed class EntryMutator(
     /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's data type,
     /// content type, tags and reload times, and marks a negative cache entry that the caller has loaded.
     /// </summary>
-    public static EntryPrefix CreatePrefix(in PeerItem item, ReloadTimes? reload = null) =>
-        new()
+    public static EntryPrefix CreatePrefix(in PeerItem item, ReloadTimes? reload = null)
+    {
+        var prefix = new EntryPrefix
         {
             Type = item.Type,
             IsNegative = item.Detail is LoadLeaseWrite { IsNegative: true },
-            RefreshAt = reload?.RefreshAt ?? 0,
-            ExpiresAt = reload?.ExpiresAt ?? 0,
             ContentType = ContentTypeCodec.Encode(item.ContentType),
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
+        return reload is null ? prefix : prefix.With(reload);
+    }
 
-    /// <summary>Returns the times for a value that is stored now, or null if the item has no reload policy.</summary>
-    public ReloadTimes? GetReloadTimes(in PeerItem item) =>
-        item.Detail is LoadLeaseWrite leased && leased.Reload != default
-            ? leased.Reload.GetTimes(times.GetTimeToLive(item.TimeToLive), time.Now)
-            : null;
+    /// <summary>Returns the times for a value that is stored now, or null if it has no reload policy.</summary>
+    /// <param name="operation">The write.</param>
+    /// <param name="item">The metadata of the value.</param>
+    /// <param name="timeToLive">The time to live in milliseconds, or 0 for the group's default.</param>
+    public ReloadTimes? GetReloadTimes(PeerOperation operation, in PeerItem item, long timeToLive)
+    {
+        ReloadPolicy policy = item.Detail is LoadLeaseWrite leased ? leased.Reload : default;
+        bool isSetOfString = operation is PeerOperation.Set && item.Type is EntryType.String;
+        if (isSetOfString && times.ReloadsSets) policy = times.GetReloadPolicyOfSet();
+        return policy == default ? null : policy.GetTimes(times.GetTimeToLive(timeToLive), time.Now);
+    }
 
     // Applies a write that depends on the existing entry.
     private void ApplyConditional(ref KeyWrite write) => write.Result = write.Operation switch
     {
         PeerOperation.Update => Updater.Apply(write.Item, write.NotAfter),
         PeerOperation.Set => IsSuperseded(write.Item) ? WriteRules.ConditionFailed(0) : SetIf(write),
-        PeerOperation.Delete => Delete(write.Item, write.NotAfter),
+        PeerOperation.Delete => Delete(ref write),
         PeerOperation.SetWithLoadLease => SetWithLease(write),
         _ => throw new ArgumentOutOfRangeException(nameof(write), write.Operation, "The operation is not a write."),
     };
@@ -112,10 +119,7 @@ internal sealed class EntryMutator(
         while (true)
         {
             EntryHeader entry = reader.Peek(item.Key, out EntryAttributes attributes);
-            if (!WriteRules.IsConditionMet(item, entry.VisibleVersion))
-            {
-                return WriteRules.ConditionFailed(entry.VisibleVersion);
-            }
+            if (!WriteRules.IsConditionMet(item, entry)) return WriteRules.ConditionFailed(entry.VisibleVersion);
 
             WriteOptions options = EntryEditor.CompareAndSet(entry.Version, clock.Next(entry.Version));
             if (Editor.IsTooLate(options.Version, write.NotAfter)) return WriteRules.DeadlineExceeded(options.Version);
@@ -126,25 +130,26 @@ internal sealed class EntryMutator(
         }
     }
 
-    private PeerResult Delete(in PeerItem item, ulong notAfter)
+    private PeerResult Delete(ref KeyWrite write)
     {
+        ref readonly PeerItem item = ref write.Item;
         while (true)
         {
             EntryHeader entry = reader.Peek(item.Key);
-            if (!WriteRules.IsConditionMet(item, entry.VisibleVersion))
-            {
-                return WriteRules.ConditionFailed(entry.VisibleVersion);
-            }
+            if (!WriteRules.IsConditionMet(item, entry)) return WriteRules.ConditionFailed(entry.VisibleVersion);
 
             WriteOptions options = EntryEditor.CompareAndSet(entry.Version, clock.Next(entry.Version));
-            if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
+            if (options.Version > write.NotAfter) return WriteRules.DeadlineExceeded(options.Version);
 
-            WriteStatus status = Editor.Remove(item.Key, options);
-            if (status == (entry.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed))
-            {
-                PeerStatus outcome = entry.VisibleVersion == 0 ? PeerStatus.NotFound : PeerStatus.Removed;
-                return new PeerResult(outcome, Version: options.Version);
-            }
+            // A soft purge that cannot keep the value is a delete.
+            write.KeepsValue = write.KeepsValue && !Editor.IsTooLate(options.Version, write.NotAfter)
+                && Editor.TryPurge(item.Key, options);
+            WriteStatus expected = entry.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed;
+            if (!write.KeepsValue && Editor.Remove(item.Key, options) != expected) continue;
+
+            bool wasServed = entry.VisibleVersion != 0
+                || entry.CacheStatus.Kind is CacheStatusKind.StaleWhileRevalidate;
+            return new PeerResult(wasServed ? PeerStatus.Removed : PeerStatus.NotFound, Version: options.Version);
         }
     }
 
@@ -158,21 +163,26 @@ internal sealed class EntryMutator(
             ExpiresAt = TimeMath.ToAbsolute(times.GetTimeToLive(write.TimeToLive), now),
             TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
         };
-        if (write.Operation is PeerOperation.SetWithLoadLease) return WriteLoad(write, completeOptions, now);
+        bool mayBeReloaded = write.Operation is PeerOperation.SetWithLoadLease || times.ReloadsSets;
+        if (mayBeReloaded || write.ReceivedTimes is not null) return WriteReloadable(write, completeOptions, now);
 
         bool needsPrefix = item.Type is not EntryType.String || item.ContentType is not null || !item.Tags.IsDefault;
         EntryPrefix prefix = needsPrefix ? CreatePrefix(item) : default;
         return writer.Write(write.Key, prefix, write.Value, completeOptions, now, write.Received);
     }
 
-    private WriteResult WriteLoad(in KeyWrite write, WriteOptions options, long now)
+    private WriteResult WriteReloadable(in KeyWrite write, WriteOptions options, long now)
     {
-        ReloadTimes? reload = write.ReceivedTimes ?? GetReloadTimes(write.Item);
+        // A large value has been received together with its prefix, which can no longer change.
+        bool hasPrefix = write.Received is not null;
+        ReloadTimes? reload = hasPrefix
+            ? write.ReceivedTimes
+            : GetReloadTimes(write.Operation, write.Item, write.TimeToLive);
         options = options with { ExpiresAt = reload?.RemoveAt ?? options.ExpiresAt };
         EntryPrefix prefix = CreatePrefix(write.Item, reload);
 
-        // A large value has been received together with its prefix.
-        if (write.Received is null && IsLoadProvisional(write.Item.Key)) prefix = prefix with { IsProvisional = true };
+        bool isLoad = write.Operation is PeerOperation.SetWithLoadLease;
+        if (isLoad && !hasPrefix && IsLoadProvisional(write.Item.Key)) prefix = prefix with { IsProvisional = true };
         return writer.Write(write.Key, prefix, write.Value, options, now, write.Received);
     }
 

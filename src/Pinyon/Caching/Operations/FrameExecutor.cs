@@ -146,7 +146,8 @@ internal sealed class FrameExecutor(
 
         string? contentType = buffer.ContentType;
         buffer.AdvanceWriter();
-        if (contentType is not null) result.ContentTypeLength = (byte)Encoding.ASCII.GetBytes(contentType, _values);
+        ulong eTagVersion = request.IsFromPreviousRelease ? 0 : entry.ETagVersion;
+        if (contentType is not null || eTagVersion != 0) result.WriteMetadata(contentType, eTagVersion, _values);
         result.Status = PeerStatus.Found;
         result.ValueLength = entry.Length;
         result.Version = entry.Version;

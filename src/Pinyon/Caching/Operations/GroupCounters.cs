@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.Values;
 
 namespace Pinyon.Operations;
 
@@ -8,6 +9,9 @@ namespace Pinyon.Operations;
 /// </summary>
 internal sealed class GroupCounters
 {
+    private readonly OrderedLock _loaderLock = new();
+    private LoaderStatistics _loader;
+
     public StripedCounter Gets { get; } = new();
 
     public StripedCounter Hits { get; } = new();
@@ -38,6 +42,8 @@ internal sealed class GroupCounters
 
     public StripedCounter LocalLoadErrors { get; } = new();
 
+    public StripedCounter StaleAnswers { get; } = new();
+
     public StripedCounter PeerLoads { get; } = new();
 
     public StripedCounter PeerErrors { get; } = new();
@@ -45,6 +51,30 @@ internal sealed class GroupCounters
     public StripedCounter Failures { get; } = new();
 
     public StripedCounter ServerRequests { get; } = new();
+
+    public LoaderStatistics Loader
+    {
+        get
+        {
+            using (_loaderLock.Enter()) return _loader;
+        }
+    }
+
+    /// <summary>Counts the load of one key by this node's loader.</summary>
+    public void RecordLoad(LoadResult result, TimeSpan duration)
+    {
+        var load = new LoaderStatistics
+        {
+            Found = result.Status is LoadStatus.Found ? 1 : 0,
+            NotModified = result.Status is LoadStatus.NotModified ? 1 : 0,
+            NotFound = result.Status is LoadStatus.NotFound ? 1 : 0,
+            Failed = result.IsFailure ? 1 : 0,
+            Bytes = result.Bytes.Length,
+            Duration = duration,
+        };
+        using (_loaderLock.Enter()) _loader = _loader.Add(load);
+        (result.IsFailure ? LocalLoadErrors : LocalLoads).Add(1);
+    }
 
     /// <summary>Counts the items of another member's request, if they are gets or loads.</summary>
     public void RecordPeerItems(PeerOperation operation, int count)

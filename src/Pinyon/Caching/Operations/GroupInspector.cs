@@ -28,6 +28,8 @@ internal sealed class GroupInspector(
         LoadsDeduplicated = counters.LoadsDeduplicated.Value + counters.FactoryCalls.Value,
         LocalLoads = counters.LocalLoads.Value,
         LocalLoadErrors = counters.LocalLoadErrors.Value,
+        Loader = counters.Loader,
+        StaleAnswers = counters.StaleAnswers.Value,
         PeerLoads = counters.PeerLoads.Value,
         PeerErrors = counters.PeerErrors.Value,
         Failures = counters.Failures.Value,

@@ -201,12 +201,26 @@ internal sealed class KeyReader(
     private void Record(in KeySpan key, in EntryHeader entry, LookupOptions options)
     {
         if (entry.IsMissing) CountMiss(key, entry, options);
+        else if (entry.IsRefreshDue) CountAndRefresh(key, entry, options);
         else CountHit(key, options);
-        if (entry.IsRefreshDue) Refresh(key);
     }
 
+    // A stale answer counts as a miss, so that the hit ratio falls while the origin is down.
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private void Refresh(in KeySpan key) => loader?.Refresh(key.Copy(reader.SlotMapping));
+    private void CountAndRefresh(in KeySpan key, in EntryHeader entry, LookupOptions options)
+    {
+        if (entry.CacheStatus.IsStale)
+        {
+            counters.StaleAnswers.Add(1);
+            CountMiss(key, entry with { State = EntryState.Stale }, options);
+        }
+        else
+        {
+            CountHit(key, options);
+        }
+
+        loader?.Refresh(key.Copy(reader.SlotMapping));
+    }
 
     private static PeerResult MarkIncomplete(in PeerResult result, in EntryHeader entry) =>
         result with { Metadata = new PeerEntryMetadata(entry.Length), NearCacheMilliseconds = 0 };

@@ -59,6 +59,11 @@ internal ref struct KeyWrite
     /// <summary>The times with which the prefix of <see cref="Received"/> was created, or null.</summary>
     public ReloadTimes? ReceivedTimes { get; init; }
 
+    /// <summary>
+    /// Whether a delete leaves the value for stale-if-error. It is reset if the value turns out not to be kept.
+    /// </summary>
+    public bool KeepsValue { get; set; }
+
     /// <summary>The status of <see cref="Result"/>.</summary>
     public PeerStatus Status { get; set; }
 

@@ -67,7 +67,8 @@ internal sealed class KeyWriter(
                 return;
             }
 
-            // 2. Change the store.
+            // 2. Change the store. Like an update, a soft purge keeps only a value that is known to be the latest.
+            if (write.Item.Detail is SoftPurge) write.KeepsValue = MayUpdate(key.Slot);
             if (write.Operation is PeerOperation.Replicate) Receive(ref write);
             else mutator.Apply(ref write);
             if (!write.Operation.IsApplied(write.Status)) return;
@@ -75,7 +76,7 @@ internal sealed class KeyWriter(
             // 3. Queue the change for other members. Record whether the writer of a whole value calls it hot.
             if (write.Operation is not PeerOperation.Replicate)
             {
-                bool isRemoval = write.Operation is PeerOperation.Delete;
+                bool isRemoval = write.Operation is PeerOperation.Delete && !write.KeepsValue;
                 if (write.Sequence is null) QueueLocked(key, write.Version, isRemoval);
                 else write.Sequence.Record(new ReplicaWrite(write.Item.Key, write.Version, isRemoval));
                 if (write.Operation is not PeerOperation.Update) hotKeys.Mark(key.Hash, write.Item.IsHot);
@@ -117,9 +118,11 @@ internal sealed class KeyWriter(
             return;
         }
 
-        // The waiters cannot use an expired value, so they all load the key at once instead of in turn.
+        // If the waiters cannot use the value, they all load the key at once instead of in turn.
         Observer?.OnChanged(write.Key.Bytes, KeyChange.Loaded);
-        lease.Changed.TrySetResult(load.Reload.IsExpired ? new(load.Token, ReleasesAllWaiters: true) : null);
+        bool isUseless = load.Reload is { IsExpired: true, StaleWhileRevalidate: 0 }
+            || mutator.Editor.Reader.IsFromOtherOrigin(load.Reload.OriginStamp);
+        lease.Changed.TrySetResult(isUseless ? new(load.Token, ReleasesAllWaiters: true) : null);
     }
 
     /// <summary>

@@ -62,6 +62,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         {
             SlotMapping = SlotMapping,
             Origin = Origin,
+            Options = options,
         };
         KeyLocks = reader.KeyLocks;
         var gate = new TransactionLockManager(node.Clock, node.TimeProvider, node.Counters.LockWaits);

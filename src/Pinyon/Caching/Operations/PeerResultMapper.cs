@@ -19,6 +19,7 @@ internal static class PeerResultMapper
             Type = entry.Type,
             ContentType = contentType,
             CacheStatus = entry.CacheStatus,
+            ETagVersion = entry.ETagVersion,
             NearCacheMilliseconds = entry.GetCopyLifetime(),
             IsExpired = entry.IsExpired,
         };
@@ -32,6 +33,7 @@ internal static class PeerResultMapper
                 Type = outcome.Type,
                 ContentType = outcome.ContentType,
                 CacheStatus = outcome.CacheStatus,
+                ETagVersion = outcome.ETagVersion,
             },
         LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),
         LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed)

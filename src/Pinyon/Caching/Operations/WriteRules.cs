@@ -1,3 +1,4 @@
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Store;
 
@@ -8,15 +9,14 @@ internal static class WriteRules
 {
     /// <summary>Returns whether the item's write condition holds for the current entry.</summary>
     /// <param name="item">The item that carries the condition and the expected version.</param>
-    /// <param name="visibleVersion">
-    /// The entry's version as callers see it, or 0 if the key has no visible entry.
-    /// </param>
-    public static bool IsConditionMet(in PeerItem item, ulong visibleVersion) => item.When switch
+    /// <param name="entry">The key's entry. Its ETag version matches like its own version.</param>
+    public static bool IsConditionMet(in PeerItem item, in EntryHeader entry) => item.When switch
     {
         Condition.Always => true,
-        Condition.IfAbsent => visibleVersion == 0,
-        Condition.IfPresent => visibleVersion != 0,
-        _ => visibleVersion != 0 && visibleVersion == item.ExpectedVersion,
+        Condition.IfAbsent => entry.VisibleVersion == 0,
+        Condition.IfPresent => entry.VisibleVersion != 0,
+        _ when entry.VisibleVersion == 0 || item.ExpectedVersion == 0 => false,
+        _ => item.ExpectedVersion == entry.Version || item.ExpectedVersion == entry.ETagVersion,
     };
 
     /// <summary>

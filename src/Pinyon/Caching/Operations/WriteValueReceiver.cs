@@ -13,7 +13,7 @@ namespace Pinyon.Operations;
 /// other operation.
 /// </summary>
 /// <param name="largeValueWriter">Receives large values into the store.</param>
-/// <param name="mutator">Computes the times of a loaded value.</param>
+/// <param name="mutator">Computes the times at which a value is reloaded.</param>
 /// <param name="replicated">Builds the entry prefix for a replicated value.</param>
 /// <param name="keyWriter">Decides whether this node may apply the write.</param>
 /// <param name="views">The source of the current cluster view.</param>
@@ -42,7 +42,7 @@ internal sealed class WriteValueReceiver(
         // some of its own limited memory while it sends, so two owners that wait for each other could deadlock (see
         // ReplicationSender).
         TimeSpan timeout = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.BudgetTimeout;
-        ReloadTimes? reload = mutator.GetReloadTimes(item);
+        ReloadTimes? reload = mutator.GetReloadTimes(request.Operation, item, item.TimeToLive);
         byte[] prefix = CreatePrefixBytes(request.Operation, item, reload);
         bool isUnevictableCopy = request.Operation is PeerOperation.Replicate && replicated.IsUnevictable(item);
         (UncommittedEntry? uncommitted, BeginWriteStatus status) = await largeValueWriter.ReceiveAsync(

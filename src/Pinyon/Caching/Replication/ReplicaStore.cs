@@ -347,11 +347,13 @@ internal sealed class ReplicaStore(
         // Avoid reading the clock for entries that never expire, which are the majority.
         long now = info.IsMarked || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
+        long timeToLive = TimeMath.ToRemaining(expiresAt, now);
+        long window = Math.Min(prefix.StaleWhileRevalidate, info.ExpiresAt - expiresAt);
         ReadOnlyMemory<byte> value = stored.AsMemory(info.IsMarked ? prefix.Length : 0);
 
         // A load that has taken the place of an evicted write must not lose against the value that the write replaced.
         bool standsForWrite = write.IsByCaller && info.Version != write.Version;
-        return new PeerItem(write.Key, value, info.Flags, TimeMath.ToRemaining(expiresAt, now))
+        return new PeerItem(write.Key, value, info.Flags, timeToLive)
         {
             TimeToIdle = info.TimeToIdle,
             Type = prefix.Type,
@@ -367,8 +369,13 @@ internal sealed class ReplicaStore(
                 IdleRemaining = usage.IdleRemaining,
                 RefreshIn = TimeMath.ToRemaining(prefix.RefreshAt, now),
                 Validator = prefix.Validator.IsEmpty ? null : Encoding.ASCII.GetString(prefix.Validator),
-                StaleIfError =
-                    TimeMath.ToRemaining(info.ExpiresAt, now) - TimeMath.ToRemaining(expiresAt, now),
+                StaleIfError = TimeMath.ToRemaining(info.ExpiresAt - window, now) - timeToLive,
+                Load = new PeerLoadState(
+                    prefix.OriginStamp,
+                    prefix.ETagVersion,
+                    StaleWhileRevalidate: TimeMath.ToRemaining(expiresAt + window, now) - timeToLive,
+                    IsExpired: prefix is { RefreshAt: not 0, ExpiresAt: not 0 } && now >= expiresAt,
+                    prefix.IsPurged),
             },
         };
     }
@@ -376,22 +383,34 @@ internal sealed class ReplicaStore(
     /// <summary>
     /// Builds the entry prefix (types, marks, times and tags) that is stored before a replicated value.
     /// </summary>
-    public EntryPrefix CreatePrefix(in PeerItem item) => new()
+    public EntryPrefix CreatePrefix(in PeerItem item)
     {
-        Type = item.Type,
-        IsNegative = item.State!.IsNegative,
-        IsProvisional = item.State.IsProvisional,
-        RefreshAt = item.State.RefreshIn == 0 ? 0 : TimeMath.ToAbsolute(item.State.RefreshIn, time.Now),
-        ExpiresAt = item.TimeToLive == 0 ? 0 : TimeMath.ToAbsolute(item.TimeToLive, time.Now),
-        Validator = item.State.Validator is { } validator ? Encoding.ASCII.GetBytes(validator) : [],
-        ContentType = ContentTypeCodec.Encode(item.ContentType),
-        Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
-    };
+        PeerEntryState state = item.State!;
+        long now = (state.RefreshIn | item.TimeToLive) == 0 ? 0 : time.Now;
+        bool hasTimes = state.RefreshIn != 0;
+        bool isExpired = hasTimes && state.Load.IsExpired;
+        return new EntryPrefix
+        {
+            Type = item.Type,
+            IsNegative = state.IsNegative,
+            IsProvisional = state.IsProvisional,
+            IsPurged = isExpired && state.Load.IsPurged,
+            OriginStamp = state.Load.OriginStamp,
+            ETagVersion = state.Load.ETagVersion,
+            StaleWhileRevalidate = hasTimes ? state.Load.StaleWhileRevalidate : 0,
+            RefreshAt = isExpired ? now : TimeMath.ToAbsolute(state.RefreshIn, now),
+            ExpiresAt = isExpired ? now : TimeMath.ToAbsolute(item.TimeToLive, now),
+            Validator = state.Validator is { } validator ? Encoding.ASCII.GetBytes(validator) : [],
+            ContentType = ContentTypeCodec.Encode(item.ContentType),
+            Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
+        };
+    }
 
     private WriteResult Write(in PeerItem item, PeerEntryState state, UncommittedEntry? received)
     {
         EntryPrefix prefix = CreatePrefix(item);
         long expiresAt = prefix.ExpiresAt;
+        long retention = TimeMath.SaturatingAdd(state.StaleIfError, prefix.StaleWhileRevalidate);
         if (watermarks.IsInvalidated(state.Version, item.Key, prefix.Tags))
         {
             return new WriteResult(WriteStatus.ConditionFailed, watermarks.Highest);
@@ -402,7 +421,7 @@ internal sealed class ReplicaStore(
         var options = new WriteOptions(
             state.Version,
             item.Flags,
-            expiresAt == 0 ? 0 : TimeMath.SaturatingAdd(expiresAt, state.StaleIfError),
+            expiresAt == 0 ? 0 : TimeMath.SaturatingAdd(expiresAt, retention),
             item.TimeToIdle,
             Condition.IfNewer,
             state.KnownUntil)

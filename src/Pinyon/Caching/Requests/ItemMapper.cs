@@ -101,6 +101,7 @@ internal static class ItemMapper
             TimeToLive = ToTimeSpan(result.TimeToLive),
             ContentType = result.ContentType,
             CacheStatus = result.CacheStatus,
+            ETagVersion = result.ETagVersion,
             OmittedLength = result.OmittedLength,
             Stream = result.Stream,
             Type = result.Type,
@@ -116,6 +117,7 @@ internal static class ItemMapper
             TimeToLive = ToTimeSpan(entry.TimeToLive),
             ContentType = buffer.ContentType,
             CacheStatus = entry.CacheStatus,
+            ETagVersion = entry.ETagVersion,
         };
 
     public static ExportedEntry ToExportedEntry(PeerScanEntry entry) => new()

@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Values;
@@ -10,6 +12,9 @@ internal struct FrameResult
 {
     public const int Size = 27;
 
+    /// <summary>The length of an ETag version after the content type: a zero byte, and the version.</summary>
+    private const int ETagLength = 1 + sizeof(ulong);
+
     public ulong Version;
     public long TimeToLive;
     public uint Flags;
@@ -17,6 +22,7 @@ internal struct FrameResult
     /// <summary>The length of the value, of a procedure's result, or of its error message in UTF-8.</summary>
     public int ValueLength;
 
+    /// <summary>The length of the content type and, since protocol 4, of the ETag version that may follow it.</summary>
     public byte ContentTypeLength;
 
     /// <summary>The status, which is <see cref="PeerStatus.NotSent"/> if the item gets another reply.</summary>
@@ -43,15 +49,33 @@ internal struct FrameResult
         return results.Length == count && length == bytes.Length;
     }
 
+    /// <summary>Appends an entry's content type and <see cref="PeerResult.ETagVersion"/> to its value.</summary>
+    public void WriteMetadata(string? contentType, ulong eTagVersion, IBufferWriter<byte> bytes)
+    {
+        ContentTypeLength = (byte)Encoding.ASCII.GetBytes(contentType.AsSpan(), bytes);
+
+        // Without the ETag version, the entry's own version is its ETag, which costs a client one download.
+        if (eTagVersion == 0 || ContentTypeLength > byte.MaxValue - ETagLength) return;
+
+        Span<byte> eTag = bytes.GetSpan(ETagLength);
+        eTag[0] = 0;
+        BinaryPrimitives.WriteUInt64LittleEndian(eTag[1..], eTagVersion);
+        bytes.Advance(ETagLength);
+        ContentTypeLength += ETagLength;
+    }
+
     /// <summary>Returns the result whose value starts at <paramref name="start"/> in an array.</summary>
     public readonly PeerResult ToResult(byte[] bytes, int start)
     {
-        string? type =
-            ContentTypeLength == 0 ? null : Encoding.ASCII.GetString(bytes, start + ValueLength, ContentTypeLength);
+        ReadOnlySpan<byte> metadata = bytes.AsSpan(start + ValueLength, ContentTypeLength);
+        bool hasETag = metadata.Length >= ETagLength && metadata[^ETagLength] == 0;
+        ReadOnlySpan<byte> typeBytes = hasETag ? metadata[..^ETagLength] : metadata;
+        string? type = typeBytes.IsEmpty ? null : Encoding.ASCII.GetString(typeBytes);
         bool hasFailed = Status is PeerStatus.ProcedureFailed;
         return new PeerResult(Status, new ReadOnlyMemory<byte>(bytes, start, ValueLength), Flags, Version, TimeToLive)
         {
             ContentType = type is not null && ContentTypes.IsValid(type) ? type : null,
+            ETagVersion = hasETag ? BinaryPrimitives.ReadUInt64LittleEndian(metadata[^sizeof(ulong)..]) : 0,
             IsNotLoaded = IsNotLoaded,
             Detail = hasFailed ? new PeerError(Encoding.UTF8.GetString(bytes, start, ValueLength)) : null,
         };

@@ -2,6 +2,12 @@ using Pinyon.Placement;
 
 namespace Pinyon.Messages;
 
+/// <summary>Lets a <see cref="PeerOperation.Delete"/> keep the value, expired, for stale-if-error.</summary>
+internal sealed record SoftPurge : PeerDetail
+{
+    public static SoftPurge Instance { get; } = new();
+}
+
 /// <summary>The parameters of one round of a broadcast clear, tag removal or prefix removal.</summary>
 /// <param name="Watermark">
 /// In the second round, the version up to which all members invalidate entries. Zero in the first round, in which each

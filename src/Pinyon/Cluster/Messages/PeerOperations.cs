@@ -45,6 +45,7 @@ internal static class PeerOperations
         new(PeerOperation.Delete, Writes | ForOwner, [Removed, NotFound, ConditionFailed, .. Refusals])
         {
             AppliedStatuses = [Removed, NotFound],
+            OptionalDetails = [typeof(SoftPurge)],
         },
         new(PeerOperation.Clear, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {

@@ -36,6 +36,9 @@ internal sealed record PeerRequest(
     /// </summary>
     public string? SendingMember { get; set; }
 
+    /// <summary>Whether the sender speaks the previous protocol. The receiving transport sets it.</summary>
+    public bool IsFromPreviousRelease { get; set; }
+
     /// <summary>On the node that sends a <see cref="SharedFrame"/>: the frame's sender. Otherwise null.</summary>
     public IFrameSender? FrameSender { get; init; }
 

@@ -38,8 +38,11 @@ internal readonly record struct PeerResult(
     /// <summary>The entry's content type, or null if it has none.</summary>
     public string? ContentType { get; init; }
 
-    /// <summary>Whether the value is stale or private.</summary>
+    /// <summary>Where the value comes from.</summary>
     public CacheStatus CacheStatus { get; init; }
+
+    /// <summary>The version that a revalidated entry keeps as its ETag, or zero if that is its own version.</summary>
+    public ulong ETagVersion { get; init; }
 
     /// <summary>
     /// Whether the entry counts as expired because of a clear. An in-process (L1) cache may then return the value only

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Store;
 
 namespace Pinyon.Messages;
@@ -54,6 +55,9 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     /// <summary>The <see cref="LoadResult.Validator"/> of a loaded entry, or null.</summary>
     public string? Validator { get; init; }
 
+    /// <summary>What protocol 4 has added to the state of a loaded entry.</summary>
+    public PeerLoadState Load { get; init; }
+
     /// <summary>
     /// The milliseconds that remain of the entry's time to idle, or zero if the entry has no time to idle.
     /// </summary>
@@ -71,6 +75,16 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     /// <inheritdoc/>
     public override long Bytes => (Chain?.Bytes ?? 0) + (Validator?.Length ?? 0);
 }
+
+/// <summary>The part of a <see cref="PeerEntryState"/> that members of protocol 3 do not receive.</summary>
+/// <param name="OriginStamp">The <see cref="GroupOptions.OriginStamp"/> of the entry's loader, or zero.</param>
+/// <param name="ETagVersion">See <see cref="PeerResult.ETagVersion"/>.</param>
+/// <param name="StaleWhileRevalidate">The milliseconds that remain of the stale-while-revalidate period.</param>
+/// <param name="IsExpired">Whether the entry has expired, which its time to live of at least 1 cannot express.</param>
+/// <param name="IsPurged">Whether a soft purge has expired the entry.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct PeerLoadState(
+    ulong OriginStamp, ulong ETagVersion, long StaleWhileRevalidate, bool IsExpired, bool IsPurged);
 
 /// <summary>Describes the recent reads of one entry in <see cref="PeerOperation.ReportReads"/>.</summary>
 /// <param name="Version">The version of the entry that was read.</param>

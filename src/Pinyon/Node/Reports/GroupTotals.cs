@@ -32,6 +32,12 @@ internal readonly record struct GroupTotals
     /// <inheritdoc cref="GroupStatistics.LocalLoadErrors"/>
     public long LoadErrors { get; init; }
 
+    /// <inheritdoc cref="GroupStatistics.Loader"/>
+    public LoaderStatistics Loader { get; init; }
+
+    /// <inheritdoc cref="GroupStatistics.StaleAnswers"/>
+    public long StaleAnswers { get; init; }
+
     /// <inheritdoc cref="GroupStatistics.Failures"/>
     public long Failures { get; init; }
 
@@ -55,6 +61,8 @@ internal readonly record struct GroupTotals
         Writes = statistics.Store.Writes,
         Loads = statistics.LoadsDeduplicated,
         LoadErrors = statistics.LocalLoadErrors,
+        Loader = statistics.Loader,
+        StaleAnswers = statistics.StaleAnswers,
         Failures = statistics.Failures,
         Evictions = statistics.Evictions,
         Entries = statistics.Entries,
@@ -72,6 +80,8 @@ internal readonly record struct GroupTotals
         Writes = left.Writes + right.Writes,
         Loads = left.Loads + right.Loads,
         LoadErrors = left.LoadErrors + right.LoadErrors,
+        Loader = left.Loader.Add(right.Loader),
+        StaleAnswers = left.StaleAnswers + right.StaleAnswers,
         Failures = left.Failures + right.Failures,
         Evictions = left.Evictions + right.Evictions,
         Entries = left.Entries + right.Entries,

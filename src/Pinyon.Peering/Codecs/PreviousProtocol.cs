@@ -1,0 +1,47 @@
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Values;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>Removes from messages what protocol 4 has added to loaded entries, for a member of protocol 3.</summary>
+internal static class PreviousProtocol
+{
+    /// <summary>Returns a request that protocol 3 can decode. A soft purge becomes a delete.</summary>
+    public static PeerRequest Downgrade(PeerRequest request) =>
+        request.Operation is PeerOperation.Replicate or PeerOperation.SetWithLoadLease or PeerOperation.Delete
+            ? request with { Items = Array.ConvertAll(request.Items, Downgrade) }
+            : request;
+
+    /// <summary>Changes the results of a reply so that protocol 3 can decode them.</summary>
+    public static void Downgrade(Span<PeerResult> results)
+    {
+        foreach (ref PeerResult result in results)
+        {
+            CacheStatus status = result.CacheStatus.Kind switch
+            {
+                CacheStatusKind.StaleWhileRevalidate => result.CacheStatus with { Kind = CacheStatusKind.Stale },
+                > CacheStatusKind.Private => default,
+                _ => result.CacheStatus,
+            };
+            result = result with { CacheStatus = status, ETagVersion = 0 };
+        }
+    }
+
+    private static PeerItem Downgrade(PeerItem item) => item.Detail switch
+    {
+        SoftPurge => item with { Detail = null },
+
+        // Protocol 3 would serve the purged value for another millisecond.
+        PeerEntryState { Load.IsPurged: true } purged => new(item.Key, TimeToLive: ExpirationPolicy.TombstoneLifetime)
+        {
+            State = new PeerEntryState(purged.Version) { IsRemoved = true, IsForOwner = purged.IsForOwner },
+        },
+        PeerEntryState state when state.Load != default => item with { State = state with { Load = default } },
+        LoadLeaseWrite write => item with
+        {
+            Detail = write with { Reload = write.Reload with { StaleWhileRevalidate = 0, OriginStamp = 0 } },
+        },
+        _ => item,
+    };
+}
