@@ -88,6 +88,31 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task Slow_loads_and_hot_large_values_succeed_within_the_memory_limit()
+    {
+        const int SlowKeys = 3, HotKeys = 40;
+        await using var origin = new Origin
+        {
+            SlowResponseTime = TimeSpan.FromSeconds(4),
+            GetLength = path => path.Contains("slow", StringComparison.Ordinal) ? LargeValueBytes / 2 : 100_000,
+        };
+        origin.Answer();
+        string group = $"default={origin.Address}{{key}};load-timeout=60s;near-cache-min-reads=0;ttl=10m";
+
+        await RunAsync(128, nodes: 3, ["--groups", group], async cluster =>
+        {
+            await Task.WhenAll(
+                SendAllAsync(Clients, i => GetAsync(i / SlowKeys, $"slow-{i % SlowKeys}")),
+                SendAllAsync(Tier.Size(usual: 4_000, full: 40_000), i => GetAsync(i, $"hot-{i % HotKeys}")));
+
+            Enumerable.Range(0, SlowKeys).Select(i => origin.CountOf($"/slow-{i}")).ShouldAllBe(count => count == 1);
+
+            Task<HttpResponseMessage> GetAsync(int node, string key) =>
+                cluster.GetAsync(cluster.Nodes[node % 3], $"v1/groups/default/keys/{key}");
+        });
+    }
+
+    [Fact]
     public Task Writes_succeed_within_the_memory_limit_while_a_member_is_down() =>
         RunAsync(128, nodes: 3, [], async cluster =>
         {

@@ -9,6 +9,9 @@ internal sealed record Origin
     /// <summary>The duration of a hanging load: longer than any caller waits.</summary>
     public TimeSpan Hanging { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>The group's load timeout.</summary>
+    public TimeSpan Timeout { get; init; } = SimulatedLoader.Limit;
+
     /// <summary>The share of loads that throw, 0 to 1.</summary>
     public double Throws { get; init; }
 
@@ -23,6 +26,9 @@ internal sealed record Origin
 
     /// <summary>Whether each upgrade of a member also changes its origin.</summary>
     public bool ChangesWithUpgrades { get; init; }
+
+    /// <summary>The share of loaded values that are too large for one frame of a peer connection, 0 to 1.</summary>
+    public double LargeValueShare { get; init; }
 
     /// <summary>Whether the missing keys of a batch are loaded with one call.</summary>
     public bool TakesMany { get; init; }

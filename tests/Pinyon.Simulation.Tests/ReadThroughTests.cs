@@ -66,6 +66,17 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void Without_faults_a_slow_load_fails_no_caller_and_is_not_repeated()
+    {
+        Scenario scenario = ScenarioKinds.WithSlowLoads(Calm) with { Operations = 10, Rule = LoadsOnceRule.Check };
+
+        Operation[] operations = [.. Seeds.Fewer.Take(4).SelectMany(seed => Simulation.Run(scenario, seed))];
+
+        operations.ShouldContain(get => get.Kind == OperationKind.Get && (get.End.Time - get.Start.Time).Seconds >= 3);
+        operations.ShouldAllBe(operation => operation.Outcome == OperationOutcome.Acknowledged);
+    }
+
+    [Fact]
     public void Each_key_is_loaded_once_when_there_are_no_faults_or_writes()
     {
         Scenario scenario = Calm with { Keys = 5, Operations = 10, MoreGets = 1, Rule = LoadsOnceRule.Check };

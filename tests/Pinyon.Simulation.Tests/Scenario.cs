@@ -63,6 +63,9 @@ internal sealed record Scenario(string Name)
     /// <summary>The share of sets whose values are too large for a peer connection, 0 to 1.</summary>
     public double LargeValueShare { get; init; }
 
+    /// <summary>Whether most gets read their values as streams, some of them only in part.</summary>
+    public bool HasStreamedReads { get; init; }
+
     /// <summary>The minimum share of gets among the requests, 0 to 1.</summary>
     public double MoreGets { get; init; }
 

@@ -16,6 +16,8 @@ internal static class ScenarioKinds
     /// </summary>
     private static readonly TimeSpan MaxRequestDuration = TimeSpan.FromSeconds(10);
 
+    private static readonly TimeSpan SlowLoadTimeout = TimeSpan.FromSeconds(8);
+
     private static readonly TimeSpan MaxPartitionDuration = TimeSpan.FromSeconds(20);
 
     /// <summary>Longer than the lease of a transaction's locks, but within the deadline of a call.</summary>
@@ -93,6 +95,30 @@ internal static class ScenarioKinds
             MoreGets = 0.3,
             Consistency = Consistency.LossyRegister,
         };
+
+    /// <summary>Makes many loads outlast the request timeout, and some the load timeout.</summary>
+    public static Scenario WithSlowLoads(Scenario scenario) => WithLargeValues(scenario, share: 0.1) with
+    {
+        Operations = scenario.Operations / 2,
+        Origin = scenario.Origin! with
+        {
+            Slowest = TimeSpan.FromSeconds(6),
+            Timeout = SlowLoadTimeout,
+            Hanging = 2 * SlowLoadTimeout,
+            LargeValueShare = 0.3,
+        },
+
+        // A get may open its key twice, and its last attempt may start a load just before the load timeout.
+        Rule = (key, operations) => AnswersWithin(2 * (SlowLoadTimeout + MaxRequestDuration), key, operations),
+    };
+
+    /// <summary>Makes many values large, and the near caches large enough for them.</summary>
+    public static Scenario WithLargeValues(Scenario scenario, double share = 0.6) => scenario with
+    {
+        GroupBytes = 32 << 20,
+        LargeValueShare = share,
+        HasStreamedReads = true,
+    };
 
     /// <summary>Makes clients use HybridCache, with L1 and load leases.</summary>
     /// <remarks>

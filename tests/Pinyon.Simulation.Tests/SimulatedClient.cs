@@ -95,9 +95,44 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     private static async ValueTask RemoveTagInBatchAsync(CacheGroup group) =>
         await Task.WhenAll(new[] { "unused-1", "unused-2", Tag }.Select(tag => group.RemoveByTagAsync(tag).AsTask()));
 
-    private Task GetAsync(SimulatedNode node, string key) => world.HasOrigin
-        ? ReadAsync(node, key, async () => Loaded(await node.Group.GetAsync(key)))
-        : GetIfPresentAsync(node, key);
+    private Task GetAsync(SimulatedNode node, string key)
+    {
+        if (!world.Scenario.HasStreamedReads || world.Random.Next(4) == 0)
+        {
+            return world.HasOrigin
+                ? ReadAsync(node, key, async () => Loaded(await node.Group.GetAsync(key)))
+                : GetIfPresentAsync(node, key);
+        }
+
+        return ReadAsync(node, key, async () =>
+        {
+            CacheEntry? entry = await StreamAsync(node, key);
+            return world.HasOrigin ? Loaded(entry) : entry;
+        });
+    }
+
+    // Reads a whole value, or only its digits. Some readers first open the value and abandon it.
+    private async ValueTask<CacheEntry?> StreamAsync(SimulatedNode node, string key)
+    {
+        if (world.Random.Next(8) == 0 && await node.Group.OpenReadAsync(key) is { } abandoned)
+        {
+            await abandoned.DisposeAsync();
+        }
+
+        await using CacheEntryStream? stream = await node.Group.OpenReadAsync(key, world.Random.Next(8) == 0 ? ^20 : 0);
+        if (stream is null) return null;
+        var bytes = new byte[stream.Length - stream.Position];
+        try
+        {
+            for (int read = 0; read < bytes.Length;) read += await stream.ReadAsync(bytes.AsMemory(read));
+        }
+        catch (IOException error)
+        {
+            throw new CacheException(CacheFailure.InvalidReply, error.Message, error);
+        }
+
+        return new CacheEntry { Bytes = bytes, Version = stream.Version };
+    }
 
     private Task GetIfPresentAsync(SimulatedNode node, string key) =>
         ReadAsync(node, key, () => node.Group.GetIfPresentAsync(key));

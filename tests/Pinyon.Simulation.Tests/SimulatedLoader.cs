@@ -17,12 +17,14 @@ internal sealed class SimulatedLoader(
 {
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(2);
 
+    private const int LargeValueBytes = 100 << 10;
+
     /// <summary>Makes this loader the loader of a group.</summary>
     public void AddTo(GroupOptions group)
     {
         group.Loader = (key, _, _) => LoadAsync(key);
         group.BatchLoader = origin.TakesMany ? LoadManyAsync : null;
-        group.LoadTimeout = Limit;
+        group.LoadTimeout = origin.Timeout;
         if (origin.HasFallbacks) group.StaleIfError = TimeSpan.FromSeconds(30);
         if (origin.ChangesWithUpgrades) group.OriginVersion = $"{process.Protocol}";
         group.LoadScheduler = new ImmediateScheduler();
@@ -56,9 +58,11 @@ internal sealed class SimulatedLoader(
             End = history.Now(),
             Outcome = throws ? OperationOutcome.Failed : OperationOutcome.Acknowledged,
         });
+        bool isLarge = origin.LargeValueShare > 0 && world.Random.NextDouble() < origin.LargeValueShare;
+        string text = load.Value!.Value.ToString().PadLeft(isLarge ? LargeValueBytes : 0);
         return throws
             ? throw new InvalidOperationException("The origin is down.")
-            : LoadResult.Found(Encoding.ASCII.GetBytes(load.Value!.Value.ToString())) with
+            : LoadResult.Found(Encoding.ASCII.GetBytes(text)) with
             {
                 TimeToLive = origin.MaxTimeToLive is { } longest
                     ? world.UpTo(longest) + TimeSpan.FromMilliseconds(1)

@@ -115,6 +115,11 @@ internal static class Worlds
         new("bank-gossip", static basis => Banking(Gossiping(basis))),
         new("purges", static basis => Purging(Changing(basis, 1, replicas: 1), replicas: 1)),
         new("changed-origins", static basis => ChangingOrigins(basis, basis.SecondGroupReplicas ?? 0)),
+
+        new("slow-loaders", static basis => WithSlowLoads(WithLoaders(basis, Origin))),
+        new("members-slow-loaders", static basis => WithSlowLoads(ChangingWithLoaders(basis, 1, replicas: 0))),
+        new("big-copies", static basis => WithLargeValues(WithApplications(WithNearCache(basis)))),
+        new("members-big-copies", static basis => WithLargeValues(ChangingWithNearCache(basis, 1, replicas: 1))),
     ];
 
     /// <summary>The kinds in which members change while others are lost, in every round.</summary>

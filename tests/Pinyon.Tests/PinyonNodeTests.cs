@@ -127,6 +127,9 @@ public sealed class PinyonNodeTests
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
             this;
 
+        // The clock stands still, because a node that misses its ticks would take that for a pause, and stop serving.
+        public override long GetTimestamp() => 1L << 40;
+
         public bool Change(TimeSpan dueTime, TimeSpan period) => true;
 
         public void Dispose()

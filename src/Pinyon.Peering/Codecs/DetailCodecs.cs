@@ -52,6 +52,7 @@ internal static class DetailCodecs
         [74] = new WatchLeaseGrantCodec(),
         [75] = new EntryTagsCodec(),
         [76] = new ReplicaConfirmationCodec(),
+        [77] = new RunningLoadCodec(),
     };
 
     // Frozen dictionaries with these keys are not precompiled, and would delay the first connection.

@@ -10,6 +10,7 @@ internal static class PreviousProtocol
     /// <summary>Returns a request that protocol 3 can decode. A soft purge becomes a delete.</summary>
     public static PeerRequest Downgrade(PeerRequest request) =>
         request.Operation is PeerOperation.Replicate or PeerOperation.SetWithLoadLease or PeerOperation.Delete
+            || request is { Operation: PeerOperation.Load, Items: [{ IsRepeated: true }, ..] }
             ? request with { Items = Array.ConvertAll(request.Items, Downgrade) }
             : request;
 
@@ -31,6 +32,7 @@ internal static class PreviousProtocol
     private static PeerItem Downgrade(PeerItem item) => item.Detail switch
     {
         SoftPurge => item with { Detail = null },
+        PeerReadOptions read => item with { Detail = read with { LoadTicket = 0 } },
 
         // Protocol 3 would serve the purged value for another millisecond.
         PeerEntryState { Load.IsPurged: true } purged => new(item.Key, TimeToLive: ExpirationPolicy.TombstoneLifetime)

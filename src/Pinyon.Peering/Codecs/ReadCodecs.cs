@@ -3,20 +3,33 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: start u32, whose highest bit means "from the end" | maximum length u32 | private u8 | load overdue u8.
+/// Wire format: start u32, whose highest bit means "from the end" | maximum length u32 | private u8 | marks u8 |
+/// load ticket u64, if it is marked.
 /// </summary>
 internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
 {
     private const uint FromEndBit = 1u << 31;
 
+    [Flags]
+    private enum Marks : byte
+    {
+        None = 0,
+        LoadOverdue = 1,
+        LoadTicket = 2,
+    }
+
     public override PeerReadOptions? Read(ref MessageReader message)
     {
         uint start = message.ReadUInt32();
         var index = new Index((int)(start & ~FromEndBit), fromEnd: (start & FromEndBit) != 0);
-        return new PeerReadOptions(index, MaxLength: message.ReadClampedInt32())
+        int maxLength = message.ReadClampedInt32();
+        bool isPrivate = message.ReadBoolean();
+        var marks = (Marks)message.ReadByte();
+        return new PeerReadOptions(index, maxLength)
         {
-            IsPrivate = message.ReadBoolean(),
-            IsLoadOverdue = message.ReadBoolean(),
+            IsPrivate = isPrivate,
+            IsLoadOverdue = marks.HasFlag(Marks.LoadOverdue),
+            LoadTicket = marks.HasFlag(Marks.LoadTicket) ? message.ReadUInt64() : 0,
         };
     }
 
@@ -25,7 +38,26 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
         message.Write((uint)detail.Start.Value | (detail.Start.IsFromEnd ? FromEndBit : 0));
         message.Write((uint)detail.MaxLength);
         message.Write(detail.IsPrivate);
-        message.Write(detail.IsLoadOverdue);
+        Marks marks = (detail.IsLoadOverdue ? Marks.LoadOverdue : Marks.None)
+            | (detail.LoadTicket == 0 ? Marks.None : Marks.LoadTicket);
+        message.Write((byte)marks);
+        if (detail.LoadTicket != 0) message.Write(detail.LoadTicket);
+    }
+}
+
+/// <summary>Wire format: ticket u64 | load timeout ms u32.</summary>
+internal sealed class RunningLoadCodec : DetailCodec<RunningLoad>
+{
+    public override RunningLoad? Read(ref MessageReader message)
+    {
+        var load = new RunningLoad(message.ReadUInt64(), message.ReadUInt32());
+        return load.Ticket == 0 ? null : load;
+    }
+
+    protected override void Write(RunningLoad detail, ref MessageWriter message)
+    {
+        message.Write(detail.Ticket);
+        message.Write(detail.TimeoutMilliseconds);
     }
 }
 

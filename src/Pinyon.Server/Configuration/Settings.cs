@@ -326,7 +326,8 @@ internal static class Settings
         new("--request-timeout TIME", "The timeout of one request, including the time to forward it to the member that "
             + "owns the key. The default is longer than it takes to detect a failed owner. A removal by tag or prefix "
             + "waits longer for a slow member.",
-            "A longer timeout tolerates slow loaders and peers, but keeps clients waiting when a node is in trouble.")
+            "A longer timeout tolerates slow peers, but keeps clients waiting when a node is in trouble. For a slow "
+            + "origin, raise the group's load-timeout instead.")
             { Default = "3s", Min = "10ms", Max = "30s" },
         new("--drain-timeout TIME", "How long shutdown waits for in-flight requests; 0s aborts them. The default is "
             + "longer than --request-timeout, so that requests can finish, and shorter than the 10 s after which "

@@ -19,10 +19,10 @@ namespace Pinyon;
 /// </summary>
 /// <remarks>
 /// Every operation except <see cref="GetOrLeaseAsync"/>, clears, and removals by tag or prefix completes within
-/// <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a <see cref="CacheException"/>. After a
-/// write has succeeded, no node returns an older value, as long as the members agree on the member list and can reach
-/// each other. All members of this class are thread-safe. Depend on <see cref="ICacheGroup"/> in code that
-/// you test with a mock.
+/// <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a <see cref="CacheException"/>. A read
+/// whose load is running waits longer, up to <see cref="GroupOptions.LoadTimeout"/>. After a write has succeeded, no
+/// node returns an older value, as long as the members agree on the member list and can reach each other. All members
+/// of this class are thread-safe. Depend on <see cref="ICacheGroup"/> in code that you test with a mock.
 /// </remarks>
 /// <example>
 /// <code>

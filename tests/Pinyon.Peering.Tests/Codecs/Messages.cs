@@ -126,6 +126,7 @@ internal static class Messages
                     {
                         IsPrivate = IsYes(random),
                         IsLoadOverdue = IsYes(random),
+                        LoadTicket = IsYes(random) ? AnyNumber(random) : 0,
                     },
                 },
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
@@ -197,7 +198,7 @@ internal static class Messages
         _ => null,
     };
 
-    private static PeerDetail AnyResultDetail(Random random) => random.Next(12) switch
+    private static PeerDetail AnyResultDetail(Random random) => random.Next(13) switch
     {
         0 => new FallbackRedirect(random.Next(256)),
         1 => new ClockRejection(AnyNumber(random)),
@@ -216,6 +217,7 @@ internal static class Messages
         8 => AnySlotStatus(random),
         9 => new EntryTags([.. AnyByteStrings(random, random.Next(1, 17))]),
         10 => new ReplicaConfirmation(random.Next(), random.Next(), random.NextInt64()),
+        11 => new RunningLoad(AnyNumber(random) | 1, (uint)random.Next()),
         _ => new WatchLeaseGrant(AnyNumber(random)),
     };
 

@@ -47,7 +47,7 @@ public sealed class ReplyCodecTests
         "LoadLeaseGranted", "WrongType", "OutOfMemory", "Executed", "SeveralOwners", "NoSuchProcedure",
         "ResultTooLarge", "ProcedureFailed", "NeedsMemory", "Refused", "NotShared", "Locked", "Conflict", "Removed",
         "Updated", "Ok", "LoadOverdue", "TookTooLong", "Skipped", "UpdateRefused", "UpdatePostponed", "TryAgain",
-        "NeedsTransaction", "SlotMigrating", "NeedsSequence",
+        "NeedsTransaction", "SlotMigrating", "NeedsSequence", "LoadRunning",
     ]);
 
     [Theory]

@@ -60,6 +60,15 @@ public sealed class PreviousProtocolTests
             pair.Written.Count.ShouldBe(values);
         });
 
+    [Fact]
+    public void A_repeated_load_loses_its_ticket()
+    {
+        var options = new PeerReadOptions(Start: 5) { IsPrivate = true };
+        var item = new PeerItem(Item.Key) { ReadOptions = options with { LoadTicket = 7 }, IsRepeated = true };
+
+        Downgrade(PeerOperation.Load, item).ReadOptions.ShouldBe(options);
+    }
+
     private static PeerItem Downgrade(PeerOperation operation, PeerItem item) =>
         PreviousProtocol.Downgrade(new PeerRequest(operation, "g", Header, [item])).Items[0];
 }

@@ -27,6 +27,9 @@ internal sealed class Origin : IAsyncDisposable
     /// <summary>The time that the response takes if the path contains "slow".</summary>
     public TimeSpan SlowResponseTime { get; init; }
 
+    /// <summary>Returns the length to which the value of a path is padded.</summary>
+    public Func<string, int> GetLength { get; init; } = _ => 0;
+
     /// <summary>Completes when the first request has arrived.</summary>
     public Task FirstRequest => _firstRequest.Task;
 
@@ -68,7 +71,8 @@ internal sealed class Origin : IAsyncDisposable
         try
         {
             context.Response.StatusCode = isThere ? 200 : 404;
-            if (isThere) await context.Response.OutputStream.WriteAsync(Encoding.UTF8.GetBytes(path));
+            byte[] value = Encoding.UTF8.GetBytes(path.PadRight(GetLength(path)));
+            if (isThere) await context.Response.OutputStream.WriteAsync(value);
             context.Response.Close();
         }
         catch (Exception exception) when (exception is HttpListenerException or ObjectDisposedException or IOException)

@@ -22,18 +22,17 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     [InlineData('c')]
     public async Task A_hanging_load_times_out_its_caller_and_is_replaced_after_the_load_timeout(char node)
     {
-        TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
+        TestCluster cluster = Start(loadTimeout: TimeSpan.FromSeconds(3));
         CacheGroup group = cluster[$"{node}"].GetGroup("default");
         _loader.Hold();
         Task<CacheEntry?> asked = group.GetAsync("pine", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);
+        _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut"));
+        ScriptedLoader.TextOf(await group.GetAsync("oak", Cancellation)).ShouldBe("nut");
 
         cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
 
         (await Should.ThrowAsync<CacheException>(WithinTimeout(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
-        _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut"));
-        ScriptedLoader.TextOf(await group.GetAsync("oak", Cancellation)).ShouldBe("nut");
-        cluster.Time.Advance(TimeSpan.FromSeconds(7));
         ScriptedLoader.TextOf(await group.GetAsync("pine", Cancellation)).ShouldBe("nut");
     }
 
@@ -73,18 +72,15 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             MaxConcurrentLoads = 1,
         });
         CacheGroup[] groups = [.. "abc".Select(node => cluster[$"{node}"].GetGroup("default"))];
+        CacheGroup owner = cluster[cluster["a"].GetGroup("default").GetOwner("{t}").Name].GetGroup("default");
         _loader.Hold();
-        Task<CacheEntry?> first = groups[0].GetAsync("{t}first", Cancellation).AsTask();
+        Task<CacheEntry?> first = owner.GetAsync("{t}first", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);
         Task<CacheEntry?>[] waiting =
             [.. groups.Select((group, i) => group.GetAsync($"{{t}}{i}", Cancellation).AsTask())];
-        cluster.Time.Advance(TimeSpan.FromSeconds(1));
-        CacheGroup owner = cluster[cluster["a"].GetGroup("default").GetOwner("{t}").Name].GetGroup("default");
-        Task<CacheEntry?> later = owner.GetAsync("{t}first", Cancellation).AsTask(); // keeps the load permit in use
 
-        cluster.Time.Advance(TimeSpan.FromSeconds(2.1));
+        cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
 
-        (await Should.ThrowAsync<CacheException>(WithinTimeout(first))).Failure.ShouldBe(CacheFailure.TimedOut);
         foreach (Task<CacheEntry?> each in waiting)
         {
             (await Should.ThrowAsync<CacheException>(WithinTimeout(each))).Failure.ShouldBe(CacheFailure.Busy);
@@ -92,13 +88,13 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
         _loader.Calls.Count.ShouldBe(1);
         _loader.Release(ScriptedLoader.Text("nut"));
-        ScriptedLoader.TextOf(await WithinTimeout(later)).ShouldBe("nut");
+        ScriptedLoader.TextOf(await WithinTimeout(first)).ShouldBe("nut");
     }
 
     [Fact]
     public async Task GetMany_returns_the_other_keys_when_one_load_hangs()
     {
-        TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
+        TestCluster cluster = Start(loadTimeout: TimeSpan.FromSeconds(2.9));
         _loader.Script = (key, _) => key == "{t}hangs"
             ? new ValueTask<LoadResult>(new TaskCompletionSource<LoadResult>().Task)
             : ValueTask.FromResult(ScriptedLoader.Text("nut"));
@@ -128,7 +124,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     [Fact]
     public async Task The_caller_times_out_normally_if_the_loader_has_a_throwing_cancellation_callback()
     {
-        TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
+        TestCluster cluster = Start(loadTimeout: TimeSpan.FromSeconds(3));
         _loader.Script = (_, token) =>
         {
             token.Register(() => throw new InvalidOperationException("from a callback"));
@@ -161,6 +157,9 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
     private static Task<CacheEntry?> WithinTimeout(Task<CacheEntry?> asked) =>
         asked.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
+
+    private TestCluster Start(TimeSpan loadTimeout) =>
+        Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync, LoadTimeout = loadTimeout });
 
     private TestCluster Start(GroupOptions options)
     {

@@ -82,14 +82,27 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void A_load_that_outlasts_its_caller_serves_the_next_caller_without_reloading() => Run(async cluster =>
+    public void All_callers_wait_for_a_load_that_outlasts_the_request_timeout() => Run(async cluster =>
     {
-        _loadMilliseconds = 5_000;
+        _loadMilliseconds = 9_000;
 
-        (await FailAsync(cluster, 'b')).Failure.ShouldBe(CacheFailure.TimedOut);
+        Task<string?[]> gets = Task.WhenAll("bcb".Select(name => GetAsync(cluster, name)));
+        IReadOnlyList<BatchGetResult> batch = await cluster.UsersOn('c').GetManyAsync(Keys[..1]);
 
-        (await GetAsync(cluster, 'c')).ShouldBe("loaded");
+        (await gets).Append(ChangingCluster.TextOf(batch[0].Entry)).ShouldAllBe(value => value == "loaded");
         _loads.ShouldBe(1);
+    });
+
+    [Fact]
+    public void The_callers_of_a_hanging_load_fail_at_the_load_timeout() => Run(async cluster =>
+    {
+        _loadMilliseconds = 60_000;
+        long start = cluster.Time.GetTimestamp();
+
+        CacheException[] errors = await Task.WhenAll("bc".Select(name => FailAsync(cluster, name)));
+
+        errors.ShouldAllBe(error => error.Failure == CacheFailure.TimedOut);
+        cluster.Time.GetElapsedTime(start).TotalSeconds.ShouldBe(10, tolerance: 0.2);
     });
 
     [Fact]
@@ -106,7 +119,7 @@ public sealed class LeasedLoaderTests
     [Fact]
     public void A_private_result_from_a_slow_origin_is_loaded_for_every_caller() => Run(async cluster =>
     {
-        _loadMilliseconds = 1_700;
+        _loadMilliseconds = 7_000;
         _result = _result with { IsPrivate = true };
 
         await Task.WhenAll("bcbc".Select(name => GetAsync(cluster, name)));

@@ -79,7 +79,7 @@ public sealed class OverloadTests
     {
         origin.Latency = _ => 4000;
 
-        (await origin.GetAsync("pine")).Text.ShouldBe("TimedOut");
+        (await origin.GetAsync("pine", patience: 3000)).Text.ShouldBe("Cancelled");
 
         (await origin.GetAsync("pine")).ShouldBe(new Reply("nut", 1000));
         origin.Requests.ShouldBe(1);

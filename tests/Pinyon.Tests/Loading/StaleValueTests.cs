@@ -237,6 +237,7 @@ public sealed class StaleValueTests
     {
         GroupOptions group = ChangingCluster.Group();
         group.Loader = (_, _, _) => new(_result);
+        group.LoadScheduler = new ImmediateScheduler();
         group.JitterRatio = 0;
         group.TimeToLive = timeToLive < 0 ? Timeout.InfiniteTimeSpan : timeToLive * TimeSpan.FromSeconds(1);
         group.RefreshAfter = refreshAfter * TimeSpan.FromSeconds(1);

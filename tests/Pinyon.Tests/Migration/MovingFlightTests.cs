@@ -104,16 +104,17 @@ public sealed class MovingFlightTests
     });
 
     [Fact]
-    public void A_hanging_load_delays_a_leave_only_until_its_callers_give_up() => Run("abc", async cluster =>
+    public void A_hanging_load_delays_a_leave_only_until_its_callers_ask_the_new_owner() => Run("abc", async cluster =>
     {
         Task<CacheEntry?> get = cluster.On('b').GetAsync(ChangingCluster.KeyOf(("abc", 'a'))).AsTask();
         await CalledAsync(cluster, 1);
 
         Task leave = cluster['a'].LeaveAsync();
-        (await Assert.ThrowsAsync<CacheException>(() => get)).Failure.ShouldBe(CacheFailure.TimedOut);
-        await cluster.PassAsync(200);
+        _loader.Script = (_, _) => new(ScriptedLoader.Text("again"));
+        await cluster.PassAsync(3200);
 
         leave.IsCompletedSuccessfully.ShouldBeTrue();
+        ChangingCluster.TextOf(await get).ShouldBe("again");
     });
 
     [Fact]

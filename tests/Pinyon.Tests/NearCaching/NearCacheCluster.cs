@@ -106,7 +106,7 @@ internal sealed class NearCacheCluster : IAsyncDisposable
     /// </summary>
     public bool IsNearCached(char name) =>
         _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!.TryRead(
-            _nodes[name].View.FindLink("a")!, Key, out _);
+            _nodes[name].View.FindLink("a")!, Key, options: null, streams: false, out _);
 
     public int Calls(char name, PeerOperation operation) =>
         Transport.GetRequestCount(TestCluster.MemberNamed($"{name}"), operation);

@@ -152,5 +152,5 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     private bool Reads(out PeerResult copy) =>
-        Coordinator.TryRead(Owner, _cluster.Key, out copy);
+        Coordinator.TryRead(Owner, _cluster.Key, options: null, streams: false, out copy);
 }

@@ -87,8 +87,8 @@ public sealed class GroupOptions
     public TimeSpan NotFoundTimeToLive { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The timeout of one loader call, independent of the callers' timeouts. The default is 10 seconds, and the maximum
-    /// is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long.
+    /// The timeout of one loader call, for which callers wait unless they cancel. The default is 10 seconds, and the
+    /// maximum is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long.
     /// </summary>
     public TimeSpan LoadTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
@@ -169,7 +169,8 @@ public sealed class GroupOptions
     /// </summary>
     /// <remarks>
     /// 100 reads per second cost the owner less than 0.1% of a core. A near-cache entry costs the owner one read every
-    /// ten seconds, and an invalidation that each write must wait for.
+    /// ten seconds, and an invalidation that each write must wait for. A read of a value above 64 KB counts once for
+    /// every 16 KB.
     /// </remarks>
     public double NearCacheMinReadsPerSecond { get; set; } = 100;
 

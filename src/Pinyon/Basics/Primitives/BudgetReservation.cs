@@ -22,6 +22,9 @@ internal sealed class BudgetReservation : IDisposable
 
     public long Bytes => Interlocked.Read(ref _bytes);
 
+    /// <summary>Replaces the release of the bytes, if they belong to a <see cref="SharedReservation"/>.</summary>
+    public Action? LeaveShared { private get; init; }
+
     /// <summary>
     /// This reservation's node in the budget's list of stalled transfers. Used only by <see cref="MemoryBudget"/>.
     /// </summary>
@@ -52,6 +55,7 @@ internal sealed class BudgetReservation : IDisposable
     /// <summary>Reduces the reservation to <paramref name="bytes"/> and releases the rest to the budget.</summary>
     public void ShrinkTo(long bytes)
     {
+        if (LeaveShared is not null) return;
         long held = Interlocked.Read(ref _bytes);
         if (bytes < held && Interlocked.CompareExchange(ref _bytes, bytes, held) == held)
         {
@@ -69,6 +73,8 @@ internal sealed class BudgetReservation : IDisposable
     {
         long held = Interlocked.Exchange(ref _bytes, 0);
         MarkProgressing();
-        if (held > 0) _budget?.Release(held);
+        if (held <= 0) return;
+        if (LeaveShared is { } leave) leave();
+        else _budget?.Release(held);
     }
 }

@@ -54,5 +54,15 @@ internal readonly struct Deadline
     public TimeSpan GetDistance(in Deadline other) =>
         (_time.GetElapsedTime(other._start, _start) + _timeout - other._timeout).Duration();
 
+    /// <summary>Returns the time that would be left if the timeout were at least <paramref name="limit"/>.</summary>
+    public TimeSpan GetRemainingOf(TimeSpan limit)
+    {
+        TimeSpan remaining = (limit > _timeout ? limit : _timeout) - Elapsed;
+        return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
+    }
+
+    /// <summary>Returns a deadline with the same timeout that starts now.</summary>
+    public Deadline Restart() => new(_time, _timeout);
+
     public static Deadline After(TimeSpan timeout, TimeProvider time) => new(time, timeout);
 }

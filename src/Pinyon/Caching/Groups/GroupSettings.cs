@@ -116,7 +116,7 @@ internal static class GroupSettings
             + "10000."),
         Fixed(Duration.Bind(nameof(GroupOptions.LoadTimeout),
             group => group.LoadTimeout, (group, value) => group.LoadTimeout = value,
-            "The timeout of one load. A load that has started outlasts its callers.")),
+            "The timeout of one load. Callers wait this long for a load that has started.")),
         Fixed(Number.Bind(nameof(GroupOptions.JitterRatio),
             group => group.JitterRatio, (group, value) => group.JitterRatio = value,
             "The maximum fraction by which expiration times are randomly shortened: 0 to 0.1.")),

@@ -14,6 +14,18 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
     /// <summary>Whether this node still serves the key to the caller.</summary>
     public bool IsServed => isServed(key);
 
+    /// <summary>Whether the caller asks again if it is told that its load is still running.</summary>
+    public bool CanAskAgain { get; init; }
+
+    /// <summary>The ticket of the earlier wait that the caller wants to continue, or zero.</summary>
+    public ulong PresentedTicket { get; init; }
+
+    /// <summary>The ticket with which the caller can continue this wait, or zero unless it was suspended.</summary>
+    public ulong IssuedTicket { get; set; }
+
+    /// <summary>Whether <see cref="Flight"/> comes from an earlier request, and is not awaited yet.</summary>
+    public bool IsResuming { get; set; }
+
     /// <summary>The latest load that the caller has started or joined, or null if there is none.</summary>
     public Flight? Flight { get; private set; }
 
@@ -28,6 +40,15 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
         { IsInvalidated: true } when _mayFollowRemoval => null,
         _ => outcome,
     };
+
+    /// <summary>Takes the place of the caller's waiter from an earlier request.</summary>
+    public void Resume(FlightWaiter earlier)
+    {
+        Flight = earlier.Flight;
+        _hasJoined = earlier._hasJoined;
+        _mayFollowRemoval = earlier._mayFollowRemoval;
+        IsResuming = true;
+    }
 
     public void Start(Flight flight)
     {

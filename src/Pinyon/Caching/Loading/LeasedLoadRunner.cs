@@ -14,15 +14,20 @@ namespace Pinyon.Loading;
 internal sealed class LeasedLoadRunner(
     RequestRouter router, LoadLeaseRequester leases, StartGate startGate, NodeContext node)
 {
+    /// <summary>The least remaining time for which a caller asks again for another caller's lease.</summary>
+    private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(200);
+
     // The loads without a lease. Nobody joins a load of an earlier outage, which may precede an acknowledged write.
     private readonly ConcurrentDictionary<(CacheKey Key, long Outage), Task<LoadOutcome>> _disconnectedLoads = new();
+
+    private TimeSpan LoadTimeout => router.LocalGroup.Options.LoadTimeout;
 
     public static ItemOutcome ToOutcome(LoadOutcome outcome) =>
         FailureMapper.ResolveStatus(new ItemOutcome(PeerResultMapper.ToResult(outcome)));
 
     /// <summary>
-    /// Loads a key for the lease's <see cref="LoadLeaseHandle.ReadThrough"/> request. The load continues if the request
-    /// stops waiting, because other callers may be waiting for it.
+    /// Loads a key for the lease's <see cref="LoadLeaseHandle.ReadThrough"/> request, which waits up to the load
+    /// timeout. The load continues if the request stops waiting, because other callers may be waiting for it.
     /// </summary>
     /// <returns>The load's outcome, or null if the key's owner has an entry now, which the caller must read.</returns>
     public async Task<ItemOutcome?> LoadAsync(LoadLeaseHandle lease, CancellationToken cancellationToken)
@@ -30,7 +35,7 @@ internal sealed class LeasedLoadRunner(
         Deadline deadline = lease.ReadThrough!.Deadline;
         var loadDeadline = new TaskCompletionSource<Deadline>();
         Task<ItemOutcome?> load = WaitOrLoadAsync(lease, StartLoadAsync, cancellationToken);
-        await load.CompletesWithinAsync(deadline.Remaining, node.TimeProvider, cancellationToken);
+        await load.CompletesWithinAsync(deadline.GetRemainingOf(LoadTimeout), node.TimeProvider, cancellationToken);
         if (loadDeadline.Task.IsCompleted)
         {
             await load.CompletesWithinAsync((await loadDeadline.Task).Remaining, node.TimeProvider, cancellationToken);
@@ -42,7 +47,7 @@ internal sealed class LeasedLoadRunner(
         {
             // The caller may have waited for another caller's private result, so its load gets a whole timeout.
             Deadline own = lease.HasPreviousLoadFailed ? deadline : router.CreateDeadline();
-            loadDeadline.SetResult(own);
+            loadDeadline.SetResult(Deadline.After(own.GetRemainingOf(LoadTimeout), node.TimeProvider));
             return LoadAndStoreAsync(lease, own.WaitTimeout, LoadPurpose.Read);
         }
     }
@@ -92,11 +97,12 @@ internal sealed class LeasedLoadRunner(
             lease.Batch?.Pause();
         }
 
-        // The request for a single key waits until the deadline, but that for a batch can return earlier.
+        // A request waits for the holder of the lease for at most the request timeout.
         ValueTask<bool> ShouldRetryAsync(bool hasEntry)
         {
             isCached = hasEntry;
-            return new(!hasEntry && lease.Batch is not null && deadline.Remaining > TimeSpan.Zero);
+            TimeSpan minWait = lease.Batch is null ? MinWait : TimeSpan.Zero;
+            return new(!hasEntry && deadline.GetRemainingOf(LoadTimeout) > minWait);
         }
     }
 

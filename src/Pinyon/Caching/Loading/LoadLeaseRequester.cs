@@ -297,7 +297,10 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LoadLeaseWaiterLi
         }
 
         RoutedRequest call = router.CreateRequest(PeerOperation.AcquireLoadLease, [item]);
-        call.Deadline = lease.ReadThrough.Deadline;
+        Deadline first = lease.ReadThrough.Deadline;
+        TimeSpan remaining = first.GetRemainingOf(router.LocalGroup.Options.LoadTimeout);
+        if (!isContended) call.Deadline = first;
+        else if (remaining < call.Deadline.Remaining) call.Deadline = Deadline.After(remaining, node.TimeProvider);
         return router.ExecuteAsync(call, cancellationToken);
     }
 

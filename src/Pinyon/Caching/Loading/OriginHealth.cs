@@ -44,6 +44,12 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     /// <summary>The number of keys whose last load failed or is overdue. It is read without the lock.</summary>
     public int FailingKeyCount => _failingKeys.Count;
 
+    /// <summary>Counts the failing keys, except for those whose callers are still waiting for a slow load.</summary>
+    public int CountFailedKeys()
+    {
+        using (_lock.Enter()) return _failingKeys.Values.Count(static backoff => !backoff.IsAwaited);
+    }
+
     /// <summary>Returns whether the key's stale value is returned without waiting for a load.</summary>
     public bool IsFailing(ulong key)
     {
@@ -71,12 +77,16 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     }
 
     /// <summary>Records that a load has failed or is overdue. One load may be reported several times.</summary>
-    public void RecordFailure(ulong key, bool isSlow)
+    /// <param name="key">The hash of the key.</param>
+    /// <param name="isSlow">Whether the load hangs, or has failed only after a long time.</param>
+    /// <param name="isAwaited">Whether the load is overdue, but its caller goes on waiting for it.</param>
+    public void RecordFailure(ulong key, bool isSlow, bool isAwaited = false)
     {
         using (_lock.Enter())
         {
             TimeSpan now = time.PreciseNow;
-            var backoff = new Backoff(FindLocked(key)?.Since ?? now, now);
+            Backoff? previous = FindLocked(key);
+            var backoff = new Backoff(previous?.Since ?? now, now, isAwaited && previous is not { IsAwaited: false });
             if (_failingKeys.Count == MaxFailingKeys && !_failingKeys.ContainsKey(key))
             {
                 _sharedBackoff = backoff;
@@ -122,9 +132,12 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
         _sharedBackoff = null;
     }
 
-    /// <summary>The monotonic times of the first and the last of consecutive failures.</summary>
+    /// <summary>
+    /// The monotonic times of the first and the last of consecutive failures, and whether all of them were overdue
+    /// loads that their callers still await.
+    /// </summary>
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Backoff(TimeSpan Since, TimeSpan LastFailure)
+    private readonly record struct Backoff(TimeSpan Since, TimeSpan LastFailure, bool IsAwaited)
     {
         public TimeSpan RetryAt => LastFailure
             + TimeSpan.FromTicks(Math.Clamp((LastFailure - Since).Ticks, MinRetryDelay.Ticks, MaxRetryDelay.Ticks));

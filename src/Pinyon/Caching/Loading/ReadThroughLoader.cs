@@ -53,6 +53,13 @@ internal sealed class ReadThroughLoader(
 
     private const int MaxPrivateKeys = 256;
 
+    /// <summary>
+    /// The part of a wait that remains when a caller is told that its load is running. The answer must reach the caller
+    /// before its deadline even if a node is busy.
+    /// </summary>
+    private const double AnswerShare = 0.2;
+
+    private readonly SuspendedWaiterTable _suspended = new(time);
     private readonly LoaderInvoker _loader = new(options, log, failures, tasks);
     private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads, clock);
     private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
@@ -77,7 +84,7 @@ internal sealed class ReadThroughLoader(
         {
             string name = options.OriginName is { } known ? $"origin {known}" : "origin";
             string subject = $"The {name} of the group '{options.Name}'";
-            if (origin.FailingKeyCount is > 0 and var count)
+            if (origin.CountFailedKeys() is > 0 and var count)
             {
                 return $"{subject} has failed or hung for {count} of its keys in the last minute, so their reads fail "
                     + "or return stale values.";
@@ -88,28 +95,30 @@ internal sealed class ReadThroughLoader(
     }
 
     /// <summary>
-    /// Returns one outcome per key: from the store if the key has been cached meanwhile, otherwise from a new or shared
-    /// load. Waits for at most <paramref name="timeout"/>. Joins no other load if <paramref name="isPrivate"/>.
-    /// The outcome is null for a key that needs another load when <paramref name="isServed"/> no longer holds for it.
+    /// Gives each waiter its outcome: from the store if the key has been cached meanwhile, otherwise from a new or
+    /// shared load. Waits for at most <paramref name="timeout"/>. The outcome stays null if the key needs another load,
+    /// but is no longer served here. A waiter whose load is still running may get a ticket.
     /// </summary>
     /// <exception cref="OperationCanceledException">
     /// The caller cancelled its wait. The load continues if it has started or has other callers.
     /// </exception>
-    public async ValueTask<LoadOutcome?[]> LoadAsync(
-        IReadOnlyList<CacheKey> keys,
-        bool isPrivate,
-        Predicate<CacheKey> isServed,
-        TimeSpan timeout,
-        CancellationToken cancellationToken)
+    public async ValueTask LoadAsync(FlightWaiter[] waiters, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        counters.Loads.Add(keys.Count);
-        FlightWaiter[] waiters = [.. keys.Select(key => new FlightWaiter(key, isPrivate, isServed))];
+        foreach (FlightWaiter waiter in waiters)
+        {
+            // Another member may have issued the same ticket for another key.
+            if (_suspended.Take(waiter.PresentedTicket) is { } earlier && earlier.Key == waiter.Key)
+            {
+                waiter.Resume(earlier);
+            }
+        }
+
+        counters.Loads.Add(waiters.Count(static waiter => !waiter.IsResuming));
         Interlocked.Increment(ref _callerCount);
         try
         {
             await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
             counters.StaleAnswers.Add(waiters.Count(static waiter => waiter.Outcome is { CacheStatus.IsStale: true }));
-            return Array.ConvertAll(waiters, static waiter => waiter.Outcome);
         }
         finally
         {
@@ -232,8 +241,15 @@ internal sealed class ReadThroughLoader(
         bool isPrivate = waiter.IsPrivate || _privateKeys[key.Hash % MaxPrivateKeys] == key.Hash;
         using (flights.GetLock(key).Enter())
         {
-            waiter.Outcome = entries.Lookup(key);
+            Flight? resumed = waiter.IsResuming ? previous : null;
+            waiter.IsResuming = false;
+            waiter.Outcome = resumed is { IsCompleted: true } ? null : entries.Lookup(key);
             if (waiter.Outcome is not null) return;
+            if (resumed is not null)
+            {
+                resumed.WaiterCount++;
+                return;
+            }
 
             Flight? running = flights.FindLocked(key);
             if (running is not null && !isPrivate)
@@ -381,6 +397,7 @@ internal sealed class ReadThroughLoader(
     private async Task WaitAsync(FlightWaiter waiter, TimeSpan deadline, CancellationToken cancellationToken)
     {
         Flight flight = waiter.Flight!;
+        TimeSpan answerAt = deadline - (AnswerShare * (deadline - clock.PreciseNow));
         try
         {
             if (!flight.IsCompleted && entries.IsRefreshDue(flight.Key))
@@ -393,7 +410,10 @@ internal sealed class ReadThroughLoader(
                 }
             }
 
-            if (await CompletesWithinAsync(deadline - clock.PreciseNow)) waiter.Accept(await flight.Completion);
+            // A load that is still queued gets the whole wait.
+            if (waiter.CanAskAgain) await CompletesWithinAsync(answerAt - clock.PreciseNow);
+            if (!IsSuspensible()) await CompletesWithinAsync(deadline - clock.PreciseNow);
+            if (flight.IsCompleted) waiter.Accept(await flight.Completion);
             else GiveUp(entries.LookupStale(flight.Key));
         }
         catch (OperationCanceledException) when (IsSlow(flight) && !flight.IsCompleted)
@@ -410,11 +430,19 @@ internal sealed class ReadThroughLoader(
         ValueTask<bool> CompletesWithinAsync(TimeSpan timeout) => flight.Completion.CompletesWithinAsync(
             timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, time, cancellationToken);
 
+        bool IsSuspensible() => waiter.CanAskAgain && flight.Call is { HasStarted: true };
+
         void GiveUp(LoadOutcome? stale)
         {
             bool hasStarted = flight.Call is { HasStarted: true };
-            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, isSlow: true);
+            bool isSuspended = stale is null && IsSuspensible();
+            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, isSlow: true, isSuspended);
             waiter.Outcome = stale ?? (hasStarted ? LoadOutcome.TimedOut : LoadOutcome.Busy);
+            if (!isSuspended) return;
+
+            waiter.IssuedTicket = entries.NextVersion();
+            TimeSpan remaining = deadline - clock.PreciseNow;
+            _suspended.Add(waiter, remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero);
         }
     }
 

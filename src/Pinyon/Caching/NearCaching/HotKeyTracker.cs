@@ -1,12 +1,13 @@
 using System.Collections.Concurrent;
 using System.Collections.Frozen;
 using Pinyon.Store;
+using Pinyon.Store.Tracking;
 
 namespace Pinyon.NearCaching;
 
 /// <summary>
-/// Tracks which of this node's keys are hot and may therefore be near-cached: keys with a high recent read rate, and
-/// keys that their writer marked as hot.
+/// Tracks which of this node's keys are hot and may therefore be near-cached: keys with a high recent read rate,
+/// keys whose large values cause as much traffic, and keys that their writer marked as hot.
 /// </summary>
 /// <param name="store">The store that measures the read rates.</param>
 /// <param name="minReadsPerSecond">The minimum reads per second for a hot key. With 0, every key is hot.</param>
@@ -18,6 +19,12 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
     private const int MaxMeasured = 1024;
     private const int MaxMarked = 1024;
 
+    /// <summary>The bytes of a large value that count as one read.</summary>
+    private const int BytesPerRead = 16 << 10;
+
+    // Large values have their own sketch, because frequent small reads would displace them from that of the store.
+    private readonly OrderedLock _largeLock = new();
+    private readonly HotKeySketch _large = new();
     private readonly OrderedLock _markLock = new();
     private readonly Queue<KeyValuePair<ulong, long>> _markOrder = new();
     private readonly ConcurrentDictionary<ulong, long> _marked = new();
@@ -33,16 +40,32 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
     public bool Contains(ulong key) =>
         !IsDisabled && (minReadsPerSecond <= 0 || _measured.Contains(key) || _marked.ContainsKey(key));
 
-    /// <summary>Updates the set of hot keys from the store's read rates, at most once per second.</summary>
+    /// <summary>Records that another node has read a large value.</summary>
+    /// <param name="key">The hash of the key.</param>
+    /// <param name="length">The length of the value in bytes.</param>
+    public void RecordLargeRead(ulong key, long length)
+    {
+        using (_largeLock.Enter()) _large.RecordReads(key, entry: 0, (int)(length / BytesPerRead));
+    }
+
+    /// <summary>Updates the set of hot keys from the read rates, at most once per second.</summary>
     public void Tick(long now)
     {
         if (now - _measuredAt < UpdateInterval) return;
         _measuredAt = now;
         if (_measured.Count == 0 && store.Statistics.Entries == 0) return;
 
+        IReadOnlyList<HotEntry> large;
+        using (_largeLock.Enter())
+        {
+            _large.Decay(now);
+            large = _large.GetTop(MaxMeasured);
+        }
+
         _measured = store.GetHotKeys(MaxMeasured, now)
             .TakeWhile(key => key.ReadsPerSecond >= minReadsPerSecond)
             .Select(key => new EntryKey(key.Key.Span).Hash)
+            .Concat(large.TakeWhile(key => key.ReadsPerSecond >= minReadsPerSecond).Select(key => key.Hash))
             .ToFrozenSet();
     }
 

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Entries;
 using Pinyon.Messages;
@@ -9,7 +10,7 @@ using Pinyon.Views.Slots;
 namespace Pinyon.NearCaching;
 
 /// <summary>The near cache: a size-bounded local cache of hot entries that other members own.</summary>
-/// <remarks>A read takes no lock.</remarks>
+/// <remarks>A read takes no lock, unless it pins a large value.</remarks>
 internal sealed class NearCache : IDisposable
 {
     // The near cache has its own EntryStore, which provides memory accounting, eviction and expiration. An entry is
@@ -26,13 +27,14 @@ internal sealed class NearCache : IDisposable
     // To detect this race, invalidations have sequence numbers, and a get records the latest number when it is sent.
     // The keys are divided by hash into 1,024 stripes, and each stripe records the number of its latest invalidation.
     // If that number is higher than the get's, the key may have been invalidated since, so the reply is not cached.
+    // A streamed value is checked in the same way, when its last byte has arrived.
 
     private const int StripeCount = 1024;
 
     /// <summary>One entry may use at most 1/16 of the near cache's guaranteed memory.</summary>
     private const int MaxEntrySizeDivisor = 16;
 
-    private readonly int _maxEntryBytes;
+    private readonly IncomingCopyList _incoming = new();
     private readonly EntryStore _store;
     private readonly RemovalFilter _removals;
     // Each stripe is created on first use, so that an unused near cache costs almost no memory.
@@ -40,6 +42,8 @@ internal sealed class NearCache : IDisposable
     private long _invalidationSequence;
     private long _lastFullInvalidation;
     private long _invalidHits;
+    private long _oversizedReads; // The reads that are repeated by TryPin, and so are not counted.
+    private long _largeEntriesExpireAt;
 
     /// <summary>Creates an empty near cache.</summary>
     /// <param name="share">The group's share of the node's memory.</param>
@@ -49,10 +53,16 @@ internal sealed class NearCache : IDisposable
     {
         _removals = removals;
         long bytes = (long)(share.PlannedBytes * fraction);
-        _maxEntryBytes = (int)Math.Min(bytes / MaxEntrySizeDivisor, StoreOptions.MaxValueBytesLimit);
-        var options = new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _maxEntryBytes };
+        MaxEntryBytes = (int)Math.Min(bytes / MaxEntrySizeDivisor, StoreOptions.MaxValueBytesLimit);
+        var options = new StoreOptions { BudgetBytes = bytes, MaxValueBytes = MaxEntryBytes };
         _store = new EntryStore(options, share, fraction);
     }
+
+    /// <summary>The size of the largest entry, including its header.</summary>
+    public int MaxEntryBytes { get; }
+
+    /// <summary>False if no entry has a value that is too large to be copied for a reader that streams.</summary>
+    public bool HasLargeEntries => Volatile.Read(ref _largeEntriesExpireAt) != 0;
 
     /// <inheritdoc cref="Views.ViewPublisher.OwnerChanges"/>
     public required SlotChangeTable OwnerChanges { private get; init; }
@@ -74,13 +84,14 @@ internal sealed class NearCache : IDisposable
     {
         get
         {
+            long oversizedReads = Interlocked.Read(ref _oversizedReads);
             StoreStatistics store = _store.Statistics;
             return new NearCacheStatistics
             {
                 Entries = store.Entries,
                 Bytes = store.Bytes,
-                Gets = store.Gets,
-                Hits = store.Hits - Interlocked.Read(ref _invalidHits),
+                Gets = store.Gets - oversizedReads,
+                Hits = store.Hits - oversizedReads - Interlocked.Read(ref _invalidHits),
                 Evicted = store.Evicted,
             };
         }
@@ -124,19 +135,38 @@ internal sealed class NearCache : IDisposable
         if (_store.Read(key.StoreKey, now, ref buffer) is not ReadStatus.Found) return false;
 
         buffer.Decode(entryTime, out entry);
-        NearCacheHeader header = MemoryMarshal.Read<NearCacheHeader>(buffer.Stored);
-        if (buffer.IsTooLarge
-            || _removals.Affects(entry.Version, key.Bytes, buffer.Prefix.Tags)
-            || HasSlotChanged(key.Slot, header)
-            || !IsValid(header, lease, entryTime))
-        {
-            Interlocked.Increment(ref _invalidHits);
-            return false;
-        }
+        if (!buffer.IsTooLarge) return TryUse(key, lease, now, entryTime, buffer, ref entry);
 
-        lease.MarkUsed(now);
-        entry.ExpiresAt = header.ExpiresAt;
-        return true;
+        Interlocked.Increment(ref _oversizedReads);
+        return false;
+    }
+
+    /// <summary>Works like <see cref="TryRead"/>, but pins a large entry instead of copying its value.</summary>
+    /// <returns>
+    /// The pin, which the caller must dispose. Null if there is no valid large entry, or if the limit on pinned memory
+    /// is reached.
+    /// </returns>
+    public EntryPin? TryPin(
+        scoped KeySpan key,
+        HeldReadLease lease,
+        long now,
+        long entryTime,
+        ref EntryBuffer buffer,
+        out EntryHeader entry)
+    {
+        // Pinning takes a lock, which the reads of all other keys must avoid.
+        entry = default;
+        buffer.PrefixOffset = NearCacheHeader.Length;
+        bool isLarge = _store.Peek(key.StoreKey, now, ref buffer) is ReadStatus.Found
+            && buffer.Info.Length > PeerResult.MaxInlineValueLength;
+        if (!isLarge || !_store.TryPin(key.StoreKey, now, out EntryPin? pin)) return null;
+
+        buffer.CopyFrom(pin);
+        buffer.Decode(entryTime, out entry);
+        if (TryUse(key, lease, now, entryTime, buffer, ref entry)) return pin;
+
+        pin.Dispose();
+        return null;
     }
 
     /// <summary>
@@ -149,7 +179,12 @@ internal sealed class NearCache : IDisposable
     /// </param>
     /// <param name="expiresAt">The time at which the near-cache entry expires, in monotonic milliseconds.</param>
     /// <param name="now">The current time in monotonic milliseconds.</param>
-    public void Add(scoped EntryKey key, in PeerResult entry, in NearCacheHeader header, long expiresAt, long now)
+    /// <returns>
+    /// The stream to give to the reader in place of the result's stream, if that exists. A streamed value is stored
+    /// only once the reader has read all of it.
+    /// </returns>
+    public ValueStream? Add(
+        scoped EntryKey key, in PeerResult entry, in NearCacheHeader header, long expiresAt, long now)
     {
         var metadata = new EntryPrefix
         {
@@ -159,11 +194,14 @@ internal sealed class NearCache : IDisposable
             Tags = entry.Detail is EntryTags tags ? TagList.Encode(tags.Tags) : default,
         };
         Span<byte> prefix = stackalloc byte[NearCacheHeader.Length + (metadata.IsNeeded ? metadata.Length : 0)];
-        if (entry.Value.Length > _maxEntryBytes - prefix.Length) return;
+        if (entry.Length > MaxEntryBytes - prefix.Length) return entry.Stream;
+        if (entry.Length > PeerResult.MaxInlineValueLength) Atomic.Raise(ref _largeEntriesExpireAt, expiresAt);
 
         MemoryMarshal.Write(prefix, header);
         if (metadata.IsNeeded) metadata.WriteTo(prefix[NearCacheHeader.Length..]);
         var options = new WriteOptions(entry.Version, entry.Flags, expiresAt) { IsMarked = metadata.IsNeeded };
+        if (entry.Stream is { } stream) return StartCopying(key, prefix, stream, options, header.LastInvalidation, now);
+
         Stripe stripe = GetStripe(key);
         using (stripe.Lock.Enter())
         {
@@ -172,6 +210,8 @@ internal sealed class NearCache : IDisposable
                 _store.Write(key, prefix, entry.Value.Span, options, now);
             }
         }
+
+        return null;
     }
 
     /// <summary>
@@ -199,10 +239,71 @@ internal sealed class NearCache : IDisposable
     /// <remarks>The stored number is only ever raised, because two concurrent calls can arrive out of order.</remarks>
     public void InvalidateUpTo(long sequenceNumber) => Atomic.Raise(ref _lastFullInvalidation, sequenceNumber);
 
-    /// <summary>Frees the memory of expired near-cache entries.</summary>
-    public void Tick(long now, int maxWork) => _store.RemoveExpired(now, maxWork);
+    /// <summary>Frees the memory of expired entries, and of the incomplete copies of slow readers.</summary>
+    public void Tick(long now, int maxWork)
+    {
+        _store.RemoveExpired(now, maxWork);
+        _incoming.StopSlowCopies(now);
+        long expireAt = Volatile.Read(ref _largeEntriesExpireAt);
+        if (expireAt <= now) Interlocked.CompareExchange(ref _largeEntriesExpireAt, 0, expireAt);
+    }
 
-    public void Dispose() => _store.Dispose();
+    public void Dispose()
+    {
+        _incoming.StopSlowCopies(now: long.MaxValue);
+        _store.Dispose();
+    }
+
+    // Returns whether a decoded entry is valid, and if so records its use.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryUse(
+        scoped in KeySpan key,
+        HeldReadLease lease,
+        long now,
+        long entryTime,
+        scoped in EntryBuffer buffer,
+        ref EntryHeader entry)
+    {
+        NearCacheHeader header = MemoryMarshal.Read<NearCacheHeader>(buffer.Stored);
+        if (_removals.Affects(entry.Version, key.Bytes, buffer.Prefix.Tags)
+            || HasSlotChanged(key.Slot, header)
+            || !IsValid(header, lease, entryTime))
+        {
+            Interlocked.Increment(ref _invalidHits);
+            return false;
+        }
+
+        lease.MarkUsed(now);
+        entry.ExpiresAt = header.ExpiresAt;
+        return true;
+    }
+
+    private ValueStream StartCopying(
+        scoped EntryKey key,
+        scoped ReadOnlySpan<byte> prefix,
+        ValueStream value,
+        WriteOptions options,
+        long lastInvalidation,
+        long now)
+    {
+        if (_incoming.Contains(key.Hash)) return value;
+        _store.BeginWrite(key, prefix.Length + value.Length, now, out UncommittedEntry? uncommitted);
+        if (uncommitted is null) return value;
+
+        uncommitted.Append(prefix);
+        Stripe stripe = GetStripe(key);
+        var copying = new CopyingValueStream(value, uncommitted, Commit) { KeyHash = key.Hash, StartedAt = now };
+        _incoming.Add(copying);
+        return copying;
+
+        void Commit(UncommittedEntry complete)
+        {
+            using (stripe.Lock.Enter())
+            {
+                if (stripe.LastInvalidation <= lastInvalidation) _store.Write(complete, options, now);
+            }
+        }
+    }
 
     private bool IsValid(in NearCacheHeader header, HeldReadLease lease, long entryTime) =>
         header.LastInvalidation >= Volatile.Read(ref _lastFullInvalidation)

@@ -1,11 +1,13 @@
 using System.Runtime.InteropServices;
 using Pinyon.Analysis;
 using Pinyon.Entries;
+using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Placement;
 using Pinyon.ReadLeases;
 using Pinyon.Store;
+using Pinyon.Values;
 using Pinyon.Views;
 
 namespace Pinyon.NearCaching;
@@ -114,13 +116,59 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     }
 
     /// <summary>Reads a key from the near cache, and returns the entry as its owner would.</summary>
-    public bool TryRead(MemberLink owner, in CacheKey key, out PeerResult cached)
+    /// <param name="owner">The link to the key's owner.</param>
+    /// <param name="key">The key to read.</param>
+    /// <param name="options">The bytes to omit, or null.</param>
+    /// <param name="streams">Whether a large value is returned as a stream, which the caller must dispose.</param>
+    /// <param name="cached">The result, if the key has a valid copy.</param>
+    public bool TryRead(
+        MemberLink owner, in CacheKey key, PeerReadOptions? options, bool streams, out PeerResult cached)
     {
-        var buffer = new EntryBuffer(int.MaxValue);
-        bool isFound = TryRead(owner, key, ref buffer, out EntryHeader entry);
-        PeerResult read = isFound ? PeerResultMapper.ToResult(entry, buffer.ContentType, buffer.Value) : default;
-        cached = read with { NearCacheMilliseconds = 0 };
-        return isFound;
+        int wantedLength = streams ? 0 : options?.MaxLength ?? int.MaxValue;
+        var buffer = new EntryBuffer(Math.Max(wantedLength, PeerResult.MaxInlineValueLength));
+        if (!TryRead(owner, key, ref buffer, out EntryHeader entry))
+        {
+            return TryOpen(owner, key, options, streams, out cached);
+        }
+
+        PeerResult read = PeerResultMapper.ToResult(entry, buffer.ContentType, buffer.Value);
+        cached = (read with { NearCacheMilliseconds = 0 }).Trim(options);
+        return true;
+    }
+
+    /// <summary>Reads a large string from the near cache without copying it: as a stream, or only its length.</summary>
+    /// <inheritdoc cref="TryRead(MemberLink, in CacheKey, PeerReadOptions, bool, out PeerResult)" path="/param"/>
+    public bool TryOpen(
+        MemberLink owner, in CacheKey key, PeerReadOptions? options, bool streams, out PeerResult cached)
+    {
+        cached = default;
+        if (!Cache.HasLargeEntries) return false;
+        long now = _node.Time.Now;
+        if (owner.HeldReadLeases.GetValidLease(now) is not { } lease) return false;
+
+        var buffer = new EntryBuffer(maxLength: 0);
+        if (Cache.TryPin(key, lease, now, _node.GetEntryTime(now), ref buffer, out EntryHeader entry) is not { } pin)
+        {
+            return false;
+        }
+
+        int omitted = entry.Length > options?.MaxLength
+            ? entry.Length
+            : ValueStream.GetOffset(options?.Start ?? Index.Start, entry.Length);
+        int length = entry.Length - omitted;
+        bool isUsable = entry.Type is EntryType.String && (streams || length == 0);
+        if (!isUsable || length == 0) pin.Dispose();
+        if (!isUsable) return false;
+
+        int offset = (int)pin.Info.Length - length;
+        cached = PeerResultMapper.ToResult(entry, buffer.ContentType) with
+        {
+            Stream = length == 0 ? null : new PinnedValueStream(reader: null, key, pin.Info, offset) { Pin = pin },
+            Metadata = omitted == 0 ? null : new PeerEntryMetadata(entry.Length),
+            NearCacheMilliseconds = 0,
+        };
+        _analyzer.RecordCopyHit(key.Bytes.Span);
+        return true;
     }
 
     /// <summary>
@@ -160,7 +208,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
 
     /// <summary>
     /// Applies the read lease in an owner's reply, and stores in the near cache the entries that the owner allows this
-    /// node to cache.
+    /// node to cache. To copy a streamed value, it replaces the reply's stream.
     /// </summary>
     /// <returns>
     /// The read lease if the request came from an in-process object cache (L1), which may then keep the entry itself;
@@ -183,7 +231,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         {
             if (reply.Results[i] is { Status: PeerStatus.Found, NearCacheMilliseconds: > 0 } result)
             {
-                AddToCache(request.Items[i].Key, result, sent, lease, now);
+                ValueStream? stream = AddToCache(request.Items[i].Key, result, sent, lease, now);
+                if (stream is not null) reply.Results[i] = result with { Stream = stream };
             }
         }
 
@@ -246,6 +295,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         return isGranted;
     }
 
+    /// <summary>Lets the bytes of a large value make its key hot, if this near cache could store it.</summary>
+    public void RecordLargeRead(ulong keyHash, long length)
+    {
+        if (length < Cache.MaxEntryBytes) _hotKeys.RecordLargeRead(keyHash, length);
+    }
+
     /// <summary>Returns false if <see cref="TryGrant"/> would refuse a near-cache copy. Records nothing.</summary>
     public bool MayGrant(GrantedReadLease lease, ulong keyHash) => _hotKeys.Contains(keyHash)
         || (_table.Count > 0 && (_table.GetHolders(keyHash, _node.Time.Now) & lease.HolderBit) != 0);
@@ -288,13 +343,13 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _changeCounters.Slots.EnsureAllocated();
     }
 
-    private void AddToCache(
+    private ValueStream? AddToCache(
         in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldReadLease lease, long now)
     {
         long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
         if (result.TimeToLive != 0) lifetime = Math.Min(lifetime, result.TimeToLive);
         long cacheUntil = sent.SentAt + lifetime;
-        if (cacheUntil <= now) return;
+        if (cacheUntil <= now) return result.Stream;
 
         long expiresAt = TimeMath.ToAbsolute(result.TimeToLive, sent.EntryTime);
         var header = new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt, sent.EntryTime + lifetime)
@@ -303,7 +358,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
             LastSlotInvalidation = sent.LastSlotInvalidation,
         };
         AllocateSlotTables();
-        Cache.Add(key.StoreKey, result, header, cacheUntil, now);
+        return Cache.Add(key.StoreKey, result, header, cacheUntil, now);
     }
 }
 

@@ -161,6 +161,10 @@ internal sealed class KeyReader(
         return (result, entry);
     }
 
+    /// <inheritdoc cref="LargeValueReader.TryOpenVersion"/>
+    public ValueStream? TryOpenVersion(in CacheKey key, ulong version, int length) =>
+        largeValues.TryOpenVersion(key, version, length);
+
     /// <summary>Resets the idle timer of a key's entry and returns the entry's metadata without the value.</summary>
     public PeerResult Touch(in CacheKey key)
     {

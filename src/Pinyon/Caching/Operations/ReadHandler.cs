@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
@@ -25,6 +26,9 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     /// <summary>The size of the largest value that is copied into a reply to a batch, in bytes.</summary>
     private const int MaxBatchValueBytes = 1 << 20;
 
+    /// <summary>The reservation for each large loaded value that replies share.</summary>
+    private readonly ConditionalWeakTable<LoadOutcome, SharedReservation> _reservations = [];
+
     /// <summary>
     /// Looks up the requested keys, loads the missing keys if the request is a load, and returns the results with the
     /// message budget that they occupy.
@@ -44,6 +48,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
             bool mayReserveBudget = request.Items.Length > 1;
             bool postponesLoads = ShouldPostponeLoads(view, request);
+            bool isFirstGranted = false;
             var slice = new RequestTimeSlice(request, node.TimeProvider);
             while (reply.NextIndex < reply.Results.Length)
             {
@@ -54,9 +59,11 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                     continue;
                 }
 
+                bool isGranted = false;
                 PeerResult? result = reply.Bytes > maxReplyBytes
                     ? new PeerResult(PeerStatus.NotSent)
-                    : Lookup(view, request, caller, reply.NextIndex, maxValueBytes, postponesLoads);
+                    : Lookup(view, request, caller, reply.NextIndex, maxValueBytes, postponesLoads, out isGranted);
+                if (reply.NextIndex == 0) isFirstGranted = isGranted;
                 if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
                 {
                     mayReserveBudget = false;
@@ -79,29 +86,20 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 }
             }
 
-            // 2. If the first value was too large to be copied into the reply, stream it from the store instead. The
-            //    requester may keep such a value as a deserialized object in HybridCache's L1 cache, but not as bytes
-            //    in its node's near cache, which is a separate cache.
+            // 2. If the first value was too large to be copied into the reply, stream it from the store instead.
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
-                bool isGranted = request.Items[0].IsForL1 && TryGrant(caller, request.Items[0]);
-                (PeerResult opened, EntryHeader entry) =
-                    await group.KeyReader.OpenAsync(request.Items[0], cancellationToken);
-
-                // The slot can have migrated, and lost its entries here, while the read waited for a pin.
-                CacheKey key = request.Items[0].Key;
-                bool isLost = views.Current.ShouldRedirect(key.Slot, request.Header, out var moved) && entry.IsMissing;
-                reply.SetFirst(isLost ? moved : ToResult(caller, request, request.Items[0], entry, opened, isGranted));
+                reply.SetFirst(await OpenFirstAsync(request, caller, isFirstGranted, cancellationToken));
             }
 
-            // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
-            //    has been sent.
+            // 3. Load the missing keys.
             if (reply.Missing is { } missing)
             {
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
                 share.Dispose();
-                reply.AddLoaded(missing, await LoadAsync(request, missing, cancellationToken));
-                share = await caller.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken)
+                FlightWaiter[] waiters = await LoadAsync(request, missing, cancellationToken);
+                reply.AddLoaded(missing, [.. missing.Zip(waiters, (i, waiter) => ToLoadResult(request, i, waiter))]);
+                share = await ReserveLoadedAsync(request, caller, reply, waiters[0].Outcome, cancellationToken)
                     ?? reply.RejectValues();
             }
 
@@ -157,31 +155,87 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
     // this node and never requested from another member, so two members that each consider the other to be the owner
     // cannot deadlock. A key that must be loaded again after its slot has moved is redirected.
-    private async ValueTask<PeerResult[]> LoadAsync(
+    private async ValueTask<FlightWaiter[]> LoadAsync(
         PeerRequest request, List<int> indexes, CancellationToken cancellationToken)
     {
+        Predicate<CacheKey> isServed = key => !views.Current.ShouldRedirect(key.Slot, request.Header, out _);
+        FlightWaiter[] waiters = [.. indexes.Select(index => CreateWaiter(request.Items[index]))];
         var timeout = TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue));
-        LoadOutcome?[] outcomes = await group.Loader!.LoadAsync(
-            [.. indexes.Select(index => request.Items[index].Key)],
-            isPrivate: indexes.TrueForAll(index => request.Items[index].ReadOptions is { IsPrivate: true }),
-            isServed: key => !views.Current.ShouldRedirect(key.Slot, request.Header, out _),
-            timeout < MaxLoadWait ? timeout : MaxLoadWait,
-            cancellationToken);
-        return [.. indexes.Zip(outcomes, ToLoadResult)];
+        await group.Loader!.LoadAsync(waiters, timeout < MaxLoadWait ? timeout : MaxLoadWait, cancellationToken);
+        return waiters;
 
-        PeerResult ToLoadResult(int index, LoadOutcome? outcome)
+        FlightWaiter CreateWaiter(PeerItem item) => new(item.Key, item.ReadOptions is { IsPrivate: true }, isServed)
         {
-            PeerItem item = request.Items[index];
-            if (outcome is { Status: LoadStatus.NotFound }) return CreateMiss(item);
-            if (outcome is not null) return PeerResultMapper.ToResult(outcome).Trim(item.ReadOptions);
-            node.Counters.Redirects.Add(1);
-            return views.Current.CreateRedirect(item.Key.Slot, request.Header);
+            CanAskAgain = !request.IsFromPreviousRelease,
+            PresentedTicket = item.ReadOptions?.LoadTicket ?? 0,
+        };
+    }
+
+    private PeerResult ToLoadResult(PeerRequest request, int index, FlightWaiter waiter)
+    {
+        if (waiter.IssuedTicket != 0)
+        {
+            var load = new RunningLoad(waiter.IssuedTicket, (uint)group.LoadLeases.LoadTimeoutMilliseconds);
+            return new PeerResult(PeerStatus.LoadRunning) { Detail = load };
         }
+
+        PeerItem item = request.Items[index];
+        LoadOutcome? outcome = waiter.Outcome;
+        if (outcome is { Status: LoadStatus.NotFound }) return CreateMiss(item);
+        if (outcome is not null) return PeerResultMapper.ToResult(outcome).Trim(item.ReadOptions);
+        node.Counters.Redirects.Add(1);
+        return views.Current.CreateRedirect(item.Key.Slot, request.Header);
+    }
+
+    // Counts the loaded values against the budget for replies until the reply has been sent. All waiters for a large
+    // value stream it from the store, or else share the loader's array, which is counted once.
+    private async ValueTask<BudgetReservation?> ReserveLoadedAsync(
+        PeerRequest request, Caller caller, ReplyBuilder reply, LoadOutcome? outcome, CancellationToken token)
+    {
+        if (!caller.StreamsLargeValue || reply.Results is not [{ Length: > PeerResult.MaxInlineValueLength } large])
+        {
+            return await caller.ReserveAsync(reply.Bytes, request.BudgetTimeout, token);
+        }
+
+        if (group.KeyReader.TryOpenVersion(request.Items[0].Key, large.Version, large.Value.Length) is { } stream)
+        {
+            reply.Results[0] = large with { Value = default, Stream = stream };
+            return BudgetReservation.None;
+        }
+
+        if (caller.Budget is not { } budget) return BudgetReservation.None;
+        SharedReservation shared = _reservations.GetValue(outcome!, loaded => new(budget, loaded.Value.Length));
+        return await shared.JoinAsync(request.BudgetTimeout);
+    }
+
+    // Returns null if the entry has disappeared meanwhile, and must be loaded.
+    private async ValueTask<PeerResult?> OpenFirstAsync(
+        PeerRequest request, Caller caller, bool isGranted, CancellationToken cancellationToken)
+    {
+        PeerItem item = request.Items[0];
+        (PeerResult opened, EntryHeader entry) = await group.KeyReader.OpenAsync(item, cancellationToken);
+
+        // The slot can have migrated, and lost its entries here, while the read waited for a pin.
+        if (entry.IsMissing && views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved))
+        {
+            return moved;
+        }
+
+        // The near cache of the previous release would store an empty value instead of a streamed one.
+        bool canCopy = item.IsForL1 || (entry.Type is EntryType.String && !request.IsFromPreviousRelease);
+        return ToResult(caller, request, item, entry, opened, isGranted && canCopy);
     }
 
     private PeerResult? Lookup(
-        ClusterView view, PeerRequest request, Caller caller, int index, int maxValueBytes, bool postponesLoads)
+        ClusterView view,
+        PeerRequest request,
+        Caller caller,
+        int index,
+        int maxValueBytes,
+        bool postponesLoads,
+        out bool isGranted)
     {
+        isGranted = false;
         ref readonly PeerItem item = ref request.Items[index];
         CacheKey key = item.Key;
         if (view.ShouldRedirect(key.Slot, request.Header, out PeerResult moved))
@@ -190,14 +244,20 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             return moved;
         }
 
-        if (item.ReadOptions is { IsLoadOverdue: true } && group.LoadResults.IsRefreshDue(key))
+        if (item.ReadOptions is { } read)
         {
-            group.Origin.RecordFailure(key.Hash, isSlow: true);
+            // The earlier request of a caller that continues its wait has counted the miss.
+            bool loadsNow = group.HasLoader && request.Operation is PeerOperation.Load && !postponesLoads;
+            if (read.LoadTicket != 0 && loadsNow) return null;
+            if (read.IsLoadOverdue && group.LoadResults.IsRefreshDue(key))
+            {
+                group.Origin.RecordFailure(key.Hash, isSlow: true);
+            }
         }
 
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
         // to find the record and invalidate the requester's copy (see TrackingTable).
-        bool isGranted = TryGrant(caller, item);
+        isGranted = TryGrant(caller, item);
         if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, item, unchanged, isGranted);
         LookupOptions options = postponesLoads ? LookupOptions.NeedsEntry : LookupOptions.None;
         PeerResult result = group.KeyReader.Read(item, maxValueBytes, options, out EntryHeader entry);
@@ -223,6 +283,11 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     private PeerResult WithGrant(Caller caller, in PeerItem item, in PeerResult result, bool isGranted)
     {
         if (caller.IsLocal) return result;
+        if (result is { Length: > PeerResult.MaxInlineValueLength, NearCacheMilliseconds: > 0 })
+        {
+            group.NearCache?.RecordLargeRead(item.Key.Hash, result.Length);
+        }
+
         if (!isGranted) return result with { NearCacheMilliseconds = 0 };
 
         PeerResult granted = group.KeyReader.AddTags(item.Key, result);

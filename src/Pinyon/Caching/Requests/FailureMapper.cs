@@ -102,8 +102,8 @@ internal static class FailureMapper
             PeerStatus.SlotMigrating =>
                 outcome with { Error = new(CacheFailure.Busy, "The key's slot is migrating. Nothing was changed.") },
             PeerStatus.TookTooLong => outcome with { Error = ItemOutcome.CreateTookTooLongError() },
-            PeerStatus.TimedOut or PeerStatus.NotShared => Fail(
-                CacheFailure.TimedOut, "The key was not loaded within the request timeout or the load timeout."),
+            PeerStatus.TimedOut or PeerStatus.NotShared or PeerStatus.LoadRunning => Fail(
+                CacheFailure.TimedOut, "The key was not loaded in time. For a slow origin, raise the load timeout."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
             PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
             PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),

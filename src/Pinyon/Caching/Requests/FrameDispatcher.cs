@@ -20,6 +20,8 @@ internal sealed class FrameDispatcher(RequestRouter router, RequestRecorder reco
         PeerOperation operation, in PeerItem item, bool streams, Func<PeerResult, T> convert, CancellationToken token)
     {
         OpenFrameTable.FlushWriteOf(item.Key);
+        bool mayHaveCopy = streams && router.LocalGroup.NearCache is { Cache.HasLargeEntries: true };
+        if (mayHaveCopy && router.Local.TryOpenCopy(item, out PeerResult copy)) return new(convert(copy));
         if (UsesFrames(operation, itemCount: 1))
         {
             BatchItem[] items = [new BatchItem(item, item.Key.WithSlot(router.LocalGroup.SlotMapping))];

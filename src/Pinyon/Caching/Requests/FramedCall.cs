@@ -173,9 +173,10 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
 
     private bool TryReadNearCache(MemberLink owner, ref BatchItem item)
     {
-        if (!router.LocalGroup.NearCache!.TryRead(owner, item.Key, out PeerResult cached)) return false;
-        item.SetOutcome([new ItemOutcome(cached.Trim(item.Detail as PeerReadOptions))], index: 0);
-        return true;
+        var options = item.Detail as PeerReadOptions;
+        bool isFound = router.LocalGroup.NearCache!.TryRead(owner, item.Key, options, streams: false, out var cached);
+        if (isFound) item.SetOutcome([new ItemOutcome(cached)], index: 0);
+        return isFound;
     }
 
     private FramedBatch GetBatch(MemberLink? link, long replicas)

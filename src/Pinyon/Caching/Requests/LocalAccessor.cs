@@ -93,6 +93,18 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         return GetStatus(entry);
     }
 
+    /// <summary>Opens the near-cache copy of a large string as a stream, which the caller must dispose.</summary>
+    public bool TryOpenCopy(in PeerItem item, out PeerResult copy)
+    {
+        copy = default;
+        CacheKey key = item.Key.WithSlot(group.SlotMapping);
+        bool isFound = views.Current.ChooseTarget(key.Slot, out MemberLink? owner) == 0
+            && owner is not null
+            && group.NearCache?.TryOpen(owner, key, item.ReadOptions, streams: true, out copy) is true;
+        if (isFound && node.RequestLog.IsEnabled) node.RequestLog.LogNearCacheHit(group.Name, key.Bytes.Span);
+        return isFound;
+    }
+
     /// <summary>Appends a string of up to <see cref="MaxCopiedLength"/> bytes to a writer, if it is a hit.</summary>
     public LocalReadStatus CopyTo(EntryKey key, IBufferWriter<byte> destination) => CopyTo(WithSlot(key), destination);
 

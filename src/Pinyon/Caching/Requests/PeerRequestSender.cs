@@ -90,7 +90,8 @@ internal sealed class PeerRequestSender(
         // Only a collection can be this large, and a caller that does not stream needs only its type.
         if (reply.Results[0] is { Length: > StoreOptions.MaxValueBytesLimit } collection)
         {
-            return reply with { Results = [collection with { Stream = null }, .. reply.Results.Skip(1)] };
+            collection = collection with { Stream = null, NearCacheMilliseconds = 0 };
+            return reply with { Results = [collection, .. reply.Results.Skip(1)] };
         }
 
         // Reserve the value's size in the memory budget for incoming values, but only until this method returns. After

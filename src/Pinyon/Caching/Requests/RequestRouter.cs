@@ -171,29 +171,21 @@ internal sealed class RequestRouter
 
     private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        // 3a. Resend items whose member was unreachable to the member that serves the slot now.
-        for (int i = 0;
-            i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover);
-            i++)
+        Deadline first = call.Deadline;
+        LoadRepeater? repeater = call.Operation is PeerOperation.Load ? new(call) : null;
+        while (true)
         {
-            CallKind kind = Admission.GetKind(call.Operation);
-            List<TargetBatch> next =
-                await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, kind, cancellationToken);
-            if (next.Count == 0) break;
-            await DeliverAsync(call, next, redirects: 0, cancellationToken);
-        }
+            // 3a. Resend items whose member was unreachable to the member that serves the slot now.
+            await FailOverAsync(call, cancellationToken);
 
-        // A client may have lost its last server meanwhile, or a member most of its cluster.
-        bool isReadRefused = !StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
-        if (isReadRefused && await Admission.TryRefuseAsync(call, cancellationToken)) return;
+            // A client may have lost its last server meanwhile, or a member most of its cluster.
+            bool isReadRefused = !StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
+            if (isReadRefused && await Admission.TryRefuseAsync(call, cancellationToken)) return;
 
-        // 3b. Resend the items that waited for another caller's private result. Their own loads get a whole timeout.
-        if (call.Operation is PeerOperation.Load && PlanPrivateLoads(call) is { Count: > 0 } privateLoads)
-        {
+            // 3b. Resend the items whose loads are still running, or that have waited for another's private result.
+            if (repeater?.Plan(_views.Current) is not { Count: > 0 } repeated) break;
             call.Deadline = CreateDeadline();
-            await DeliverAsync(call, privateLoads, redirects: 0, cancellationToken);
-            await ResolveRemainingAsync(call, cancellationToken);
-            return;
+            await DeliverAsync(call, repeated, redirects: 0, cancellationToken);
         }
 
         // 3c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
@@ -217,6 +209,20 @@ internal sealed class RequestRouter
         }
 
         FailureCounter.Count(call, LocalGroup);
+        call.Deadline = first; // The analysis measures the request from this deadline's start.
+    }
+
+    private async ValueTask FailOverAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        for (int i = 0; i < FailoverPolicy.MaxRetries; i++)
+        {
+            if (!Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover)) return;
+            CallKind kind = Admission.GetKind(call.Operation);
+            List<TargetBatch> next =
+                await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, kind, cancellationToken);
+            if (next.Count == 0) return;
+            await DeliverAsync(call, next, redirects: 0, cancellationToken);
+        }
     }
 
     // Lets a client load the keys of a server that only this client cannot reach.
@@ -234,29 +240,18 @@ internal sealed class RequestRouter
     private List<TargetBatch> PlanFirstAttempt(RoutedRequest call) => call.CreateBatches(index =>
     {
         CacheKey key = call.Items[index].Key;
+        PeerReadOptions? options = call.Items[index].ReadOptions;
         RequestTarget target = call.GetTarget(index);
         bool readsNearCache = call.Operation.IsNearCacheable() && call.ReadLeases is null;
         if (readsNearCache && target is { Rank: 0, Link: { } link } && LocalGroup.NearCache is { } nearCache
-            && nearCache.TryRead(link, key, out PeerResult cached))
+            && nearCache.TryRead(link, key, options, call.StreamsLargeValue, out PeerResult cached))
         {
             if (_node.RequestLog.IsEnabled) _node.RequestLog.LogNearCacheHit(LocalGroup.Name, key.Bytes.Span);
-            call.Outcomes[index] = new ItemOutcome(cached.Trim(call.Items[index].ReadOptions));
+            call.Outcomes[index] = new ItemOutcome(cached);
             return null;
         }
 
         return target;
-    });
-
-    /// <summary>Marks the items that need a load of their own, each only once, and groups them by member.</summary>
-    private static List<TargetBatch> PlanPrivateLoads(RoutedRequest call) => call.CreateBatches(index =>
-    {
-        if (call.Outcomes[index].Result.Status is not PeerStatus.NotShared) return null;
-        PeerReadOptions options = call.Items[index].ReadOptions ?? new();
-        if (options.IsPrivate) return null;
-        options = options with { IsPrivate = true };
-
-        call.Items[index] = call.Items[index] with { ReadOptions = options, IsRepeated = true };
-        return call.GetTarget(index);
     });
 
     // Sends batches in parallel, and follows their redirects. "redirects" counts the redirects followed so far.

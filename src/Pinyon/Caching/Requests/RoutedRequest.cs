@@ -50,7 +50,7 @@ internal sealed record RoutedRequest(
     /// </summary>
     public ClusterView View { get; set; } = View;
 
-    /// <summary>The deadline. It is renewed after waiting for the node's start or another's private load.</summary>
+    /// <summary>The deadline. It is renewed after waiting for the node's start, and to repeat a load.</summary>
     public Deadline Deadline { get; set; } = Deadline;
 
     /// <summary>The current outcome of each item, in the order of the items.</summary>

@@ -71,6 +71,7 @@ public sealed class PinyonNodeOptions
     /// The timeout of one cache operation, including the hop to the key's owner. The default is 3 seconds, and the
     /// maximum is 49 days. A shorter timeout reports failures sooner, but also fails slow requests that would succeed.
     /// A removal by tag or prefix has several rounds, and waits at least 10 seconds for a member that is slow.
+    /// A read whose load is running waits up to <see cref="GroupOptions.LoadTimeout"/>.
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(3);
 

@@ -33,7 +33,7 @@ internal static class PeerOperations
         },
         new(PeerOperation.Load,
             Reads | ForOwner | LargeReplies | NearCacheable | MayWait,
-            [Found, NotFound, LoadFailed, NotSent, Busy, TimedOut, NotShared])
+            [Found, NotFound, LoadFailed, NotSent, Busy, TimedOut, NotShared, LoadRunning])
         {
             OptionalDetails = [typeof(PeerReadOptions)],
         },

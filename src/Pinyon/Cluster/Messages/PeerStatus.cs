@@ -191,4 +191,10 @@ internal enum PeerStatus : byte
     /// node repeats it in a <c>WriteSequence</c>, and never returns this status to a caller.
     /// </summary>
     NeedsSequence,
+
+    /// <summary>
+    /// The key's load has started, and outlasts the request. The result has a <see cref="RunningLoad"/>, with which the
+    /// sender asks again. A sender of protocol 3 gets <see cref="TimedOut"/> instead.
+    /// </summary>
+    LoadRunning,
 }

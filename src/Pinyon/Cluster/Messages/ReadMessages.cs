@@ -21,7 +21,15 @@ internal sealed record PeerReadOptions(Index Start = default, int MaxLength = in
 
     /// <summary>Whether the sender has waited too long for a load under a lease, and wants the stale value.</summary>
     public bool IsLoadOverdue { get; init; }
+
+    /// <summary>The <see cref="RunningLoad.Ticket"/> of the wait that this request continues, or zero.</summary>
+    public ulong LoadTicket { get; init; }
 }
+
+/// <summary>Describes the load of a result with the status <see cref="PeerStatus.LoadRunning"/>.</summary>
+/// <param name="Ticket">Identifies the caller's wait at the owner. It is never zero.</param>
+/// <param name="TimeoutMilliseconds">The owner's load timeout, which a client may not know.</param>
+internal sealed record RunningLoad(ulong Ticket, uint TimeoutMilliseconds) : PeerDetail;
 
 /// <summary>
 /// Describes the copy of an entry that the sender of a get already has. If the owner's entry matches, the result is

@@ -134,6 +134,11 @@ internal sealed class PeerRequestHandler(
         }
     }
 
+    // An item that continues its wait for a load has been counted.
+    private static int CountNew(PeerItem[] items) => items is [{ IsRepeated: true }, ..]
+        ? items.Count(static item => item.ReadOptions is not { LoadTicket: not 0 })
+        : items.Length;
+
     private static bool IsForExecutor(PeerOperation operation) =>
         (operation.NeedsStorage() && !operation.IsBroadcast()) || operation is PeerOperation.ControlTransaction;
 
@@ -143,7 +148,7 @@ internal sealed class PeerRequestHandler(
     private ValueTask<OperationResults> ExecuteAsync(
         LocalGroup group, PeerRequest request, GrantedReadLease? readLease, CancellationToken cancellationToken)
     {
-        if (!request.Header.IsSharedFrame) group.Counters.RecordPeerItems(request.Operation, request.Items.Length);
+        if (!request.Header.IsSharedFrame) group.Counters.RecordPeerItems(request.Operation, CountNew(request.Items));
         return group.Executor.ExecuteAsync(request, new(budget, StreamsLargeValue: true, readLease), cancellationToken);
     }
 

@@ -140,11 +140,18 @@ internal sealed class OrderedBatch(
         return index;
     }
 
-    /// <summary>Runs all operations that no held operation blocks, within one request timeout.</summary>
+    /// <summary>
+    /// Runs all operations that no held operation blocks, within one request timeout. A round of loads has its own,
+    /// because an earlier round may have waited for a slow loader.
+    /// </summary>
     public async ValueTask RunAsync(CancellationToken cancellationToken)
     {
         Deadline deadline = router.CreateDeadline();
-        while (PlanRound() is { Count: > 0 } round) await RunRoundAsync(round, deadline, cancellationToken);
+        while (PlanRound() is { Count: > 0 } round)
+        {
+            if (round is [{ Operation: PeerOperation.Load }]) deadline = deadline.Restart();
+            await RunRoundAsync(round, deadline, cancellationToken);
+        }
     }
 
     /// <summary>

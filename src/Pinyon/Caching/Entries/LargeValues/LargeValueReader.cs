@@ -35,12 +35,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         if (TryOpenPinned(key, start, out OpenedValue value)
             || await Queue.WaitAsync(() => TryOpenPinned(key, start, out value), GracePeriod, cancellationToken))
         {
-            if (value.Stream is not PinnedValueStream stream) return value;
-            // Add the stream to the list of streams that may be unpinned, with a callback that removes it when it is
-            // closed. Setting the callback needs no lock, because no other thread has the stream yet.
-            stream.Closed = OnStreamClosed;
-            stream.PinnedAt = time.GetTimestamp();
-            using (_lock.Enter()) stream.ListNode = _pinned.AddLast(stream);
+            if (value.Stream is PinnedValueStream stream) AllowUnpinning(stream);
             return value;
         }
 
@@ -51,6 +46,25 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
 
         int offset = entry.PrefixLength + ValueStream.GetOffset(start, entry.Length);
         return new OpenedValue(entry, buffer.ContentType, new PinnedValueStream(reader, key, buffer.Info, offset));
+    }
+
+    /// <summary>
+    /// Opens the last <paramref name="length"/> bytes of a version of a key's value, even if that version is stale. The
+    /// call does not count as an access, does not wait, and unpins no other stream.
+    /// </summary>
+    /// <returns>Null if the store lacks that version, or if the limit on pinned memory is reached.</returns>
+    public ValueStream? TryOpenVersion(in CacheKey key, ulong version, int length)
+    {
+        if (!reader.TryPinStored(key, out EntryPin? pin, out _) || pin is null) return null;
+        if (pin.Info.Version != version || pin.Info.Length < length)
+        {
+            Release(pin);
+            return null;
+        }
+
+        PinnedValueStream stream = CreateStream(key, pin, (int)pin.Info.Length - length);
+        AllowUnpinning(stream);
+        return stream;
     }
 
     /// <summary>Opens a key's value as a pinned stream.</summary>
@@ -133,6 +147,15 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
 
     private PinnedValueStream CreateStream(in CacheKey key, EntryPin pin, int valueOffset) =>
         new(reader, key, pin.Info, valueOffset) { Pin = pin, Closed = _ => Queue.SignalRelease() };
+
+    // Adds a stream to the list of streams that may be unpinned, with a callback that removes it when it is closed.
+    // Setting the callback needs no lock, because no other thread has the stream yet.
+    private void AllowUnpinning(PinnedValueStream stream)
+    {
+        stream.Closed = OnStreamClosed;
+        stream.PinnedAt = time.GetTimestamp();
+        using (_lock.Enter()) stream.ListNode = _pinned.AddLast(stream);
+    }
 
     private bool UnpinOldest(TimeSpan minAge)
     {

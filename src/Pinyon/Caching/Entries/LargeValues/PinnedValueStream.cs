@@ -8,11 +8,11 @@ namespace Pinyon.Entries.LargeValues;
 /// While the value is pinned, it stays readable even if the entry is replaced or removed. Without a pin, reading fails
 /// as soon as the entry changes.
 /// </remarks>
-/// <param name="reader">Reads from the store while the value is not pinned.</param>
+/// <param name="reader">Reads from the store while the value is not pinned. Null if it stays pinned.</param>
 /// <param name="key">The entry's key.</param>
 /// <param name="info">The store's metadata for the entry.</param>
 /// <param name="valueOffset">The offset of the stream's first byte in the stored bytes, including the prefix.</param>
-internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryInfo info, int valueOffset)
+internal sealed class PinnedValueStream(EntryReader? reader, CacheKey key, EntryInfo info, int valueOffset)
     : ValueStream(info.Length - valueOffset)
 {
     /// <summary>
@@ -98,7 +98,7 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     private int ReadUnpinned(Span<byte> destination)
     {
         destination = destination[..Math.Min(destination.Length, MaxUnpinnedReadBytes)];
-        return reader.TryReadRange(key, info.Version, valueOffset + Position, destination)
+        return reader!.TryReadRange(key, info.Version, valueOffset + Position, destination)
             ? destination.Length
             : throw new IOException("The value was replaced before it had been read completely.");
     }
