@@ -14,6 +14,7 @@ internal sealed class ReloadMonitor(
     TokenAuthenticator tokens,
     PeeringOptions peering,
     ServerGroups groups,
+    ConfigurationReloader configuration,
     HttpsCertificateProvider? certificate = null,
     IMembershipProvider? membership = null)
 {
@@ -22,5 +23,8 @@ internal sealed class ReloadMonitor(
         .Concat(groups.Problems);
 
     private string?[] Messages =>
-        [tokens.Problem, peering.Identity?.Problem, certificate?.Problem, (membership as FileMembership)?.Problem];
+    [
+        configuration.Problem, tokens.Problem, peering.Identity?.Problem, certificate?.Problem,
+        (membership as FileMembership)?.Problem,
+    ];
 }

@@ -86,7 +86,9 @@ internal static class ServerHost
     public static async Task<int> RunAsync(WebApplication app)
     {
         var membership = app.Services.GetRequiredService<NodeHostedService>();
-        using var signals = new StopSignalHandler(app.Lifetime, membership);
+        var reloader = app.Services.GetRequiredService<ConfigurationReloader>();
+        bool hasShell = app.Services.GetRequiredService<ServerOptions>().IsInteractive;
+        using var signals = new StopSignalHandler(app.Lifetime, membership, hasShell ? null : reloader.Request);
         Task<string> incompatibility = app.Services.GetRequiredService<PinyonNode>().Api.Health.IncompatibleCluster;
         _ = StopAfterAsync(incompatibility, app.Lifetime);
         try
@@ -218,10 +220,12 @@ internal static class ServerHost
         services.AddHostedService<LifetimeLog>();
         AddNode(services, options, time);
         if (options.ExpectedMembers.Count > 0) services.AddHostedService<ExpectedMembersWaiter>();
-        string[] groups = [.. options.Node.Groups.Select(group => group.Name)];
         services.AddSingleton<WrongTokenReporter>();
         services.AddSingleton(provider => new TokenAuthenticator(
-            options.HttpSecurity.TokensFile, groups, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time)
+            options.HttpSecurity.TokensFile,
+            provider.GetRequiredService<PinyonNode>().Api.Groups.Names,
+            provider.GetRequiredService<ILogger<TokenAuthenticator>>(),
+            time)
         {
             WrongTokens = provider.GetRequiredService<WrongTokenReporter>(),
             RefusesPublicClients = options.HttpSecurity.RefusesPublicClients,
@@ -232,6 +236,8 @@ internal static class ServerHost
                 certificate, provider.GetRequiredService<ILogger<HttpsCertificateProvider>>(), time));
         }
 
+        services.AddSingleton<ConfigurationReloader>();
+        services.AddHostedService(provider => provider.GetRequiredService<ConfigurationReloader>());
         services.AddSingleton<ReloadMonitor>();
         AddFrontEnds(services, options, time);
         services.AddHostedService<HeapTrimmer>();

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Frozen;
 using Pinyon.Configuration;
 using Pinyon.FrontEnds;
@@ -19,6 +20,9 @@ internal sealed class ServedGroupDirectory(PinyonNode node, CancellationToken sh
             .ToFrozenDictionary(
                 name => name, name => new ServedGroup(node.GetGroup(name), shutdown), StringComparer.Ordinal)
             .GetAlternateLookup<ReadOnlySpan<char>>();
+
+    /// <summary>The groups that a reload of the configuration has added, from their first use.</summary>
+    private readonly ConcurrentDictionary<string, ServedGroup> _added = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Checks a client's permissions for a group, and then looks up the group. In this order, a client cannot tell
@@ -54,8 +58,13 @@ internal sealed class ServedGroupDirectory(PinyonNode node, CancellationToken sh
     private ServedGroup? Find(ReadOnlySpan<char> group)
     {
         if (_groups.TryGetValue(group, out ServedGroup? declared)) return declared;
-        return DatabaseNames.FindNumber(group) is { } number
-            ? new ServedGroup(node.GetGroup(DatabaseNames.All[number]), shutdown)
-            : null;
+        if (DatabaseNames.FindNumber(group) is { } number)
+        {
+            return new ServedGroup(node.GetGroup(DatabaseNames.All[number]), shutdown);
+        }
+
+        if (_added.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(group, out ServedGroup? added)) return added;
+        string name = group.ToString();
+        return node.Api.Groups.IsDeclared(name) ? _added[name] = new ServedGroup(node.GetGroup(name), shutdown) : null;
     }
 }

@@ -19,7 +19,7 @@ internal sealed partial class TokenAuthenticator : IDisposable
     private const int MaxListedGroups = 10;
 
     private readonly string? _file;
-    private readonly IReadOnlyCollection<string> _groups;
+    private readonly IEnumerable<string> _groups;
     private readonly ILogger _logger;
     private readonly FileReloader<TokenList>? _tokens;
 
@@ -27,11 +27,11 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <param name="file">
     /// The path of the token file, which is reloaded every second, or null to disable authentication.
     /// </param>
-    /// <param name="groups">The names of the node's cache groups.</param>
+    /// <param name="groups">The names of the node's cache groups, which are enumerated at each change.</param>
     /// <param name="logger">Receives a message each time the file changes.</param>
     /// <param name="time">The clock for the reload timer.</param>
     /// <exception cref="InvalidDataException">The token file cannot be read or is invalid.</exception>
-    public TokenAuthenticator(string? file, IReadOnlyCollection<string> groups, ILogger logger, TimeProvider time)
+    public TokenAuthenticator(string? file, IEnumerable<string> groups, ILogger logger, TimeProvider time)
     {
         _file = file;
         _groups = groups;

@@ -38,7 +38,6 @@ internal sealed class ConfiguredGroup
     private KeyTemplate _keys = KeyTemplate.WholeKey;
     private SqlQuery? _query;
     private Secret? _connection;
-    private Secret? _authorities;
 
     /// <summary>
     /// Reads the settings that describe a cache group's origin, such as <c>From</c> and <c>Query</c>, from the group's
@@ -57,8 +56,8 @@ internal sealed class ConfiguredGroup
         bool hasValidKeys = reader.TryRead("KeyTemplate", ReadKeyTemplate, out _) || reader.Find("KeyTemplate") is null;
         bool isOriginValid = hasValidKeys && (reader.TryRead("From", ReadOrigin, out _) || !HasOrigin);
         _headers = ConfiguredHeader.ReadAll(reader, input);
-        reader.Bind("CaFile", name => Secret.FromFile(name, input, FindAuthorityError), file => _authorities = file);
-        reader.Bind("OverrideCacheHeaders", Switch, isOn => OverridesCacheHeaders = isOn);
+        reader.Bind(nameof(CaFile), name => Secret.FromFile(name, input, FindAuthorityError), file => CaFile = file);
+        reader.Bind(nameof(OverrideCacheHeaders), Switch, isOn => OverrideCacheHeaders = isOn);
         reader.Bind("Query", text => SqlQuery.Parse(text, _keys), query => _query = query);
         reader.Bind("Connection", text => Secret.FromText(text, FindConnectionError), SetConnection);
         reader.Bind("ConnectionFile", name => Secret.FromFile(name, input, FindConnectionError), SetConnection);
@@ -100,10 +99,17 @@ internal sealed class ConfiguredGroup
     public string CheckKey { get; }
 
     /// <summary>The value of <see cref="HttpLoaderOptions.OverridesCacheHeaders"/>, or null if it is not set.</summary>
-    public bool? OverridesCacheHeaders { get; private set; }
+    public bool? OverrideCacheHeaders { get; private set; }
+
+    /// <summary>The CAs that are trusted for an HTTPS origin, or null for those of the system.</summary>
+    public Secret? CaFile { get; private set; }
+
+    /// <summary>The unparsed values of all of the group's settings, to find changes. It can contain secrets.</summary>
+    public string SettingText => string.Join('\n', GroupOptionTable.All.SelectMany(
+        option => Reader.FindAll(option.Key), (option, node) => $"{option.Key}={SettingSources.Flatten(node)}"));
 
     public IEnumerable<Secret> Secrets =>
-        _headers.Select(header => header.Secret).Append(_connection).Append(_authorities).OfType<Secret>();
+        _headers.Select(header => header.Secret).Append(_connection).Append(CaFile).OfType<Secret>();
 
     /// <summary>The maximum number of files and sockets that the group's loads have open at once.</summary>
     public long MaxOpenFiles => (long)Options.MaxConcurrentLoads * this switch
@@ -137,8 +143,8 @@ internal sealed class ConfiguredGroup
     public HttpLoaderOptions GetHttpOptions() => new(Origin!, MaxValueBytes)
     {
         Headers = Array.ConvertAll(_headers, header => header.Resolve()),
-        Authorities = _authorities is null ? null : ReadAuthorities(_authorities.Text),
-        OverridesCacheHeaders = OverridesCacheHeaders is true,
+        Authorities = CaFile is null ? null : ReadAuthorities(CaFile.Text),
+        OverridesCacheHeaders = OverrideCacheHeaders is true,
     };
 
     private static X509Certificate2Collection ReadAuthorities(string pem)
@@ -251,8 +257,8 @@ internal sealed class ConfiguredGroup
         RejectUnless(Database is not null, "Query", "a database");
         RejectUnless(Database is not null || Origin is not null, "KeyTemplate", "a web server or a database");
         RejectUnless(Origin is not null, "Headers", "a web server");
-        RejectUnless(Origin is not null || OverridesCacheHeaders is not true, "OverrideCacheHeaders", "a web server");
-        RejectUnless(Origin is { UsesTls: true }, "CaFile", "an https:// URL");
+        RejectUnless(Origin is not null || OverrideCacheHeaders is not true, "OverrideCacheHeaders", "a web server");
+        RejectUnless(Origin is { UsesTls: true }, nameof(CaFile), "an https:// URL");
 
         void RejectUnless(bool isUsed, string key, string origin)
         {

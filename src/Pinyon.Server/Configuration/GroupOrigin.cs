@@ -4,32 +4,31 @@ using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>Runs the loads of one group, and replaces its loader when the file of a secret changes.</summary>
+/// <summary>Runs the loads of one group, and replaces its loader when a setting or a secret's file changes.</summary>
 /// <remarks>
 /// A new loader has new connections, so no connection outlives the password or the CA with which it was opened. The old
 /// loader is disposed when its last load has ended.
 /// </remarks>
 internal sealed class GroupOrigin : IDisposable
 {
-    private readonly ConfiguredGroup _group;
+    private readonly OrderedLock _lock = new();
+    private readonly ILogger _logger;
     private readonly OriginLog _log;
     private readonly TimeProvider _time;
-    private readonly Secret[] _secrets;
-    private readonly FileReloader<SharedLoader>? _files;
-    private SharedLoader? _current;
+    private volatile FileReloader<IOriginLoader>? _files;
+    private volatile SharedLoader? _current;
 
-    /// <summary>Creates the loader, which does not connect until its first load.</summary>
-    /// <exception cref="InvalidDataException">A file has become unusable since the configuration was read.</exception>
+    /// <inheritdoc cref="Configure"/>
     public GroupOrigin(ConfiguredGroup group, ILogger logger, TimeProvider time)
     {
-        _group = group;
+        _logger = logger;
         _log = new OriginLog(group.Options.Name, logger);
         _time = time;
-        _secrets = [.. group.Secrets.Where(secret => secret.File is not null)];
-        string[] files = [.. _secrets.Select(secret => secret.File!)];
-        if (files.Length == 0) ReplaceLoader([]);
-        else _files = new FileReloader<SharedLoader>(files, SmallFile.Load, ReplaceLoader, logger, time);
+        Configure(group);
     }
+
+    /// <summary>The settings of the current loader.</summary>
+    public ConfiguredGroup Group => Current.Group;
 
     /// <summary>The current loader, for its description. Use <see cref="LoadAsync"/> to load a key.</summary>
     public IOriginLoader Loader => Current.Loader;
@@ -37,7 +36,29 @@ internal sealed class GroupOrigin : IDisposable
     /// <inheritdoc cref="FileReloader{T}.Problem"/>
     public string? FileProblem => _files?.Problem;
 
-    private SharedLoader Current => Volatile.Read(ref _current)!;
+    private SharedLoader Current => _current!;
+
+    /// <summary>Creates the loader for a group's settings. The loader does not connect until its first load.</summary>
+    /// <exception cref="InvalidDataException">A file has become unusable since the configuration was read.</exception>
+    public void Configure(ConfiguredGroup group)
+    {
+        Secret[] secrets = [.. group.Secrets.Where(secret => secret.File is not null)];
+        string[] paths = [.. secrets.Select(secret => secret.File!)];
+        FileReloader<IOriginLoader>? previous = _files;
+        bool isFirstRead = true;
+        if (paths.Length == 0) Read([]);
+        _files = paths.Length == 0 ? null : new(paths, SmallFile.Load, Read, _logger, _time);
+        previous?.Dispose();
+
+        IOriginLoader Read(byte[][] files)
+        {
+            foreach ((Secret secret, byte[] content) in secrets.Zip(files)) secret.Update(content);
+            var next = new SharedLoader(group, group.CreateLoader(_log, _time));
+            Replace(next, hasNewSettings: isFirstRead);
+            isFirstRead = false;
+            return next.Loader;
+        }
+    }
 
     /// <inheritdoc cref="CacheLoader"/>
     public async ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)
@@ -60,18 +81,28 @@ internal sealed class GroupOrigin : IDisposable
         Loader.Dispose();
     }
 
-    private SharedLoader ReplaceLoader(byte[][] files)
+    private void Replace(SharedLoader next, bool hasNewSettings)
     {
-        foreach ((Secret secret, byte[] content) in _secrets.Zip(files)) secret.Update(content);
-        var next = new SharedLoader(_group.CreateLoader(_log, _time));
-        Interlocked.Exchange(ref _current, next)?.Release();
-        return next;
+        SharedLoader? unused = next;
+        using (_lock.Enter())
+        {
+            // The last poll of the previous settings' files must not bring those settings back.
+            if (hasNewSettings || next.Group == Group)
+            {
+                unused = _current;
+                _current = next;
+            }
+        }
+
+        unused?.Release();
     }
 
     /// <summary>Counts the running loads of a loader, plus one while it is the current loader.</summary>
-    private sealed class SharedLoader(IOriginLoader loader)
+    private sealed class SharedLoader(ConfiguredGroup group, IOriginLoader loader)
     {
         private int _users = 1;
+
+        public ConfiguredGroup Group => group;
 
         public IOriginLoader Loader => loader;
 

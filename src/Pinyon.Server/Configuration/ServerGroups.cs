@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Reports;
 using Pinyon.Server.Loaders;
@@ -7,39 +8,81 @@ namespace Pinyon.Server.Configuration;
 /// <summary>Creates and owns the origins of the server's groups.</summary>
 internal sealed class ServerGroups : IDisposable
 {
-    private readonly Dictionary<ConfiguredGroup, GroupOrigin> _origins = [];
+    private readonly ConcurrentDictionary<string, GroupOrigin> _origins = new(StringComparer.Ordinal);
+
+    /// <summary>The latest <see cref="ConfiguredGroup.SettingText"/> of each group.</summary>
+    private readonly Dictionary<string, string> _settingTexts = new(StringComparer.Ordinal);
+
+    private readonly ILogger _logger;
+    private readonly TimeProvider _time;
 
     public ServerGroups(ServerOptions options, TimeProvider time, ILogger<ServerGroups>? logger = null)
     {
-        logger ??= NullLogger<ServerGroups>.Instance;
+        _logger = logger ?? NullLogger<ServerGroups>.Instance;
+        _time = time;
         All = [.. options.Node.Groups.Select(group => group.Clone())];
-        foreach (ConfiguredGroup configured in options.Groups.Where(group => group.HasOrigin))
+        foreach (ConfiguredGroup configured in options.Groups)
         {
-            GroupOrigin origin = _origins[configured] = new GroupOrigin(configured, logger, time);
-            GroupOptions group = All.First(group => group.Name == configured.Options.Name);
+            Update(configured, All.First(group => group.Name == configured.Options.Name));
+        }
+    }
+
+    /// <summary>The options of every group with which the node starts, with their loaders.</summary>
+    public IReadOnlyList<GroupOptions> All { get; }
+
+    /// <summary>The credential files that cannot be used, and the origins whose headers prevent caching.</summary>
+    public IEnumerable<HealthProblem> Problems => _origins.Values.SelectMany(FindProblems);
+
+    /// <summary>Creates or changes the origin of a group, if it has one. Calls must not overlap.</summary>
+    /// <param name="configured">The group's settings.</param>
+    /// <param name="group">Receives the origin's loader.</param>
+    /// <returns>Whether the settings differ from the group's previous ones.</returns>
+    public bool Update(ConfiguredGroup configured, GroupOptions group)
+    {
+        string text = configured.SettingText;
+        bool isChanged = text != _settingTexts.GetValueOrDefault(group.Name);
+        if (configured.HasOrigin)
+        {
+            if (!_origins.TryGetValue(group.Name, out GroupOrigin? origin))
+            {
+                _origins[group.Name] = origin = new GroupOrigin(configured, _logger, _time);
+            }
+            else if (isChanged)
+            {
+                origin.Configure(configured);
+            }
+
             group.Loader = origin.LoadAsync;
             group.OriginName = origin.Loader.Name;
             group.OriginVersion = origin.Loader.Identity;
         }
+
+        _settingTexts[group.Name] = text;
+        return isChanged;
     }
 
-    /// <summary>The options of every group, with their loaders.</summary>
-    public IReadOnlyList<GroupOptions> All { get; }
-
-    /// <summary>The credential files that cannot be used, and the origins whose headers prevent caching.</summary>
-    public IEnumerable<HealthProblem> Problems => _origins.SelectMany(each => FindProblems(each.Key, each.Value));
+    /// <summary>Gives a group the version of its origin's current loader. Returns true if that has changed.</summary>
+    public bool UpdateOriginVersion(GroupOptions group)
+    {
+        if (group.OriginVersion is null) return false;
+        string version = _origins[group.Name].Loader.Identity;
+        bool isChanged = version != group.OriginVersion;
+        group.OriginVersion = version;
+        return isChanged;
+    }
 
     public void Dispose()
     {
         foreach (GroupOrigin origin in _origins.Values) origin.Dispose();
     }
 
-    private static IEnumerable<HealthProblem> FindProblems(ConfiguredGroup group, GroupOrigin origin)
+    private static IEnumerable<HealthProblem> FindProblems(GroupOrigin origin)
     {
+        ConfiguredGroup group = origin.Group;
         if (origin.FileProblem is { } file) yield return new HealthProblem(HealthProblem.UnusableFile, file);
 
         // An origin may forbid caching on purpose. That is a problem only if the group was given a lifetime.
-        bool expectsCaching = group.OverridesCacheHeaders is null
+        bool expectsCaching = group.OverrideCacheHeaders is null
             && group.Options is not { TimeToLive: null, RefreshAfter: null };
         if (expectsCaching && origin.Loader is HttpLoader { AreValuesExpiredOnArrival: true })
         {

@@ -7,6 +7,15 @@ namespace Pinyon.Server.Configuration;
 /// <summary>The validated configuration of the server. <see cref="Settings"/> documents each setting.</summary>
 internal sealed class ServerOptions
 {
+    /// <summary>The arguments and the environment from which these options were read.</summary>
+    public required ConfigurationInput Input { get; init; }
+
+    /// <inheritdoc cref="SettingSources.Files"/>
+    public required IReadOnlyList<string> Files { get; init; }
+
+    /// <summary>The unparsed value of each flag except the groups, to find changes. It can contain secrets.</summary>
+    public required IReadOnlyDictionary<string, string> SettingTexts { get; init; }
+
     /// <summary>The options of the cache node, which are the same as in an application that embeds one.</summary>
     public required PinyonOptions Node { get; init; }
 

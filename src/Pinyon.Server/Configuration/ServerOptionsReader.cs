@@ -76,8 +76,22 @@ internal sealed class ServerOptionsReader
         var reader = new ServerOptionsReader(input, flags, errors);
         ConfigurationResult result = flags.Contains(CommandLine.Health)
             ? new() { Health = reader.ReadHealthUrl() }
-            : new() { Options = reader.ReadOptions() };
+            : new() { Options = reader.ReadOptions(reader._settings.Read("--check", Switch)) };
         return reader._errors.Count > 0 ? new() { Errors = [.. reader._errors.Distinct()] } : result;
+    }
+
+    /// <summary>
+    /// Reads the files of a running node again. As with <c>--check</c>, the ports and the memory that the node itself
+    /// uses are no error, and nothing is written.
+    /// </summary>
+    public static ConfigurationResult ReadAgain(ServerOptions running)
+    {
+        List<string> errors = [];
+        ILookup<string, string?> flags = CommandLine.Parse(running.Input.Arguments, errors);
+        var reader = new ServerOptionsReader(running.Input, flags, errors);
+        ServerOptions options = reader.ReadOptions(isCheckOnly: true);
+        if (reader._errors.Count > 0) return new() { Errors = [.. reader._errors.Distinct()] };
+        return new() { Options = options };
     }
 
     /// <summary>
@@ -90,11 +104,10 @@ internal sealed class ServerOptionsReader
         return ReadEndpoint("--http") is { } http ? new Uri($"{scheme}://{http.ToHostPort()}/healthz") : null;
     }
 
-    private ServerOptions ReadOptions()
+    private ServerOptions ReadOptions(bool isCheckOnly)
     {
         // 1. Bind the settings that a node embedded in an application also has (PinyonOptions), after applying the
         //    server's defaults and limits to them.
-        bool isCheckOnly = _settings.Read("--check", Switch);
         SetMachineDefaults();
         string? membersFile = ReadMembers();
         ValidateNames();
@@ -116,6 +129,10 @@ internal sealed class ServerOptionsReader
         // 2. Read the server's own settings.
         var options = new ServerOptions
         {
+            Input = _input,
+            Files = _settings.Files,
+            SettingTexts = Settings.All.Where(setting => setting.Flag is not ("--groups" or "--check"))
+                .ToDictionary(setting => setting.Flag, _settings.GetGivenText, StringComparer.Ordinal),
             Node = _node,
             Groups = _groups,
             MembersFile = membersFile,

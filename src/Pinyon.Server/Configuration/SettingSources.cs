@@ -24,6 +24,7 @@ internal sealed class SettingSources
     private static readonly string[] FileSuffixes = ["FILE", "PATH"];
 
     private readonly List<SettingNode> _explicit = [];
+    private readonly List<string> _files = [];
     private readonly SettingNode _variables;
     private readonly SettingNode _implied = new("", "");
     private readonly SettingNode _defaults = new("", "");
@@ -52,6 +53,9 @@ internal sealed class SettingSources
     /// </summary>
     public SettingReader Reader { get; }
 
+    /// <summary>The full paths of the JSON files from which settings were read.</summary>
+    public IReadOnlyList<string> Files => _files;
+
     /// <summary>
     /// Whether clients need tokens, while members have neither credentials nor permission to connect without them.
     /// </summary>
@@ -67,6 +71,13 @@ internal sealed class SettingSources
     /// value and no default.
     /// </summary>
     public SettingNode? Find(string flag) => Reader.Find(Settings.Get(flag).Key);
+
+    /// <summary>Returns a text that changes whenever the value that the user has given a setting changes.</summary>
+    public string GetGivenText(Setting setting) => IsGiven(setting.Flag) ? Flatten(Find(setting.Flag)!) : "";
+
+    /// <summary>Returns the unparsed content of a setting, including its nested keys.</summary>
+    public static string Flatten(SettingNode node) =>
+        node.Value ?? $"{{{string.Join('\n', node.Children.Select(child => $"{child.Key}={Flatten(child)}"))}}}";
 
     /// <summary>Returns a flag and the source of its value, for the start of an error message.</summary>
     public string Describe(string flag) => Find(flag)?.Subject ?? flag;
@@ -224,6 +235,7 @@ internal sealed class SettingSources
     /// <param name="section">The path of the section to read; empty for the top level.</param>
     private void LoadFile(string path, string name, string subject, string[] section)
     {
+        _files.Add(path);
         Parsed<string> json = SmallFile.Decode(SmallFile.Read(path));
         Parsed<SettingNode> root =
             json.IsValid ? SettingNode.FromJson(json.Value, GetSubject) : new(null!, json.Errors);

@@ -106,7 +106,8 @@ internal static class Settings
             + "same. The flags of LRUcache and springcache select grpc.",
             "gRPC is a standard protocol, but costs more CPU time for each request.") { Default = "tcp" },
         new("--config FILE", "A JSON file from which the server reads settings. Put the keys at the top level of the "
-            + "file, not in a Pinyon section.") { Summary = "JSON file with settings" },
+            + "file, not in a Pinyon section. When the file changes, the node adds new groups, applies changed origins "
+            + "and lifetimes, and logs the changes that need a restart.") { Summary = "JSON file with settings" },
     ];
 
     private static Setting[] ClientSecurity =>

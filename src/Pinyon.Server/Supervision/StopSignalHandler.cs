@@ -3,7 +3,10 @@ using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon.Server.Supervision;
 
-/// <summary>Stops the server gracefully at the first signal, and ends the migration of entries at the second.</summary>
+/// <summary>
+/// Stops the server gracefully at the first signal, and ends the migration of entries at the second. Without a
+/// terminal, SIGHUP reloads the configuration instead.
+/// </summary>
 internal sealed class StopSignalHandler : IDisposable
 {
     /// <summary>
@@ -17,15 +20,44 @@ internal sealed class StopSignalHandler : IDisposable
     private readonly Lazy<long> _firstSignalAt = new(TimeProvider.System.GetTimestamp);
     private readonly PosixSignalRegistration[] _registrations;
 
-    public StopSignalHandler(IHostApplicationLifetime lifetime, NodeHostedService membership) =>
+    /// <summary>Registers the handlers of the signals.</summary>
+    /// <param name="lifetime">Stops the server.</param>
+    /// <param name="membership">Migrates the entries.</param>
+    /// <param name="reload">Reloads the configuration. If it is null, SIGHUP always stops the server.</param>
+    public StopSignalHandler(IHostApplicationLifetime lifetime, NodeHostedService membership, Action? reload)
+    {
+        // Ask now, because a terminal that has closed can no longer be found.
+        Action? onHangUp = HasTerminal() ? null : reload;
         _registrations = Array.ConvertAll(Signals, signal => PosixSignalRegistration.Create(signal, context =>
         {
             context.Cancel = true;
+            if (signal is PosixSignal.SIGHUP && onHangUp is not null)
+            {
+                onHangUp();
+                return;
+            }
+
             bool isRepeated = signal is not PosixSignal.SIGHUP
                 && TimeProvider.System.GetElapsedTime(_firstSignalAt.Value) > DuplicateInterval;
             if (isRepeated) membership.CancelMigration();
             lifetime.StopApplication();
         }));
+    }
 
     public void Dispose() => Array.ForEach(_registrations, registration => registration.Dispose());
+
+    // On Windows, SIGHUP always means that the console has closed.
+    private static bool HasTerminal()
+    {
+        if (OperatingSystem.IsWindows()) return true;
+        try
+        {
+            File.OpenHandle("/dev/tty", share: FileShare.ReadWrite).Dispose();
+            return true;
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
 }

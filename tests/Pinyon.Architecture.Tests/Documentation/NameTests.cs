@@ -50,7 +50,7 @@ public sealed partial class NameTests
         "reference.csv",
 
         // Test runners, HTTP, sizes
-        "FullyQualifiedName", "A_missing_key_is_loaded_once", "Allow", "KiB",
+        "FullyQualifiedName", "A_missing_key_is_loaded_once", "Allow", "Authorization", "Expires", "KiB",
 
         // Redis and its clients
         "Errorstats", "RedisCache", "avg_ttl", "execute_command", "set_many",

@@ -181,6 +181,22 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("postgres://jay:new@db/blue", false)]
+    [InlineData("postgres://jay:old@db/green", true)]
+    public void A_replaced_connection_file_changes_the_origins_version_only_for_another_database(
+        string url, bool isChanged)
+    {
+        _machine.WithFile("url", "postgres://jay:old@db/blue");
+        ServerOptions options = _machine.OptionsOf("--groups", "g=postgres;connection-file=url;query=SELECT @key");
+        using var groups = new ServerGroups(options, _time);
+
+        _machine.WithFile("url", url);
+        _time.Advance(TimeSpan.FromSeconds(2));
+
+        groups.UpdateOriginVersion(groups.All.Single(group => group.Name is "g")).ShouldBe(isChanged);
+    }
+
+    [Theory]
     [InlineData("Cache-Groups", "\"a\", \"the \\\"tag\\\", b\";v=\"x,y\", \"c\"", "the \"tag\", b", 200)]
     [InlineData("Surrogate-Key", "a  tag\tb", "tag", 200)]
     [InlineData("Surrogate-Key", "a Zürich", "Zürich", 200)]

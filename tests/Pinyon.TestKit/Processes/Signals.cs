@@ -18,6 +18,8 @@ internal static class Signals
 
     public static void SendTerminate(int pid) => Send(pid, PosixSignal.SIGTERM);
 
+    public static void SendHangUp(int pid) => Send(pid, PosixSignal.SIGHUP);
+
     public static void Freeze(int pid) => Send(pid, Stop);
 
     public static void Thaw(int pid) => Send(pid, PosixSignal.SIGCONT);

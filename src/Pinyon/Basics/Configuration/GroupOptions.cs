@@ -280,6 +280,9 @@ public sealed class GroupOptions
     /// <summary>The values in the group that commits invalidate, whichever application has declared that.</summary>
     internal DependencyTracking Tracking { get; set; }
 
+    /// <summary>Whether the declaring member has a loader, so that this node may get one too.</summary>
+    internal bool HasLoaderElsewhere { get; set; }
+
     /// <summary>Whether callers compute missing values themselves, as those of <c>HybridCache</c> do.</summary>
     internal bool IsReloadedByCallers { get; set; }
 
@@ -323,6 +326,9 @@ public sealed class GroupOptions
         if (placement is GroupPlacement.SingleOwner) return SlotSource.GroupName;
         return usesHashTags ? SlotSource.HashTag : SlotSource.WholeKey;
     }
+
+    /// <summary>Takes another group's replica count, which stays a default if it is one there.</summary>
+    internal void CopyReplicaCountFrom(GroupOptions other) => _replicaCount = other._replicaCount;
 
     internal List<OptionError> FindErrors()
     {

@@ -49,7 +49,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// </summary>
     private const long RepeatInterval = GroupDirectory.UnlistedLifetime / 3;
 
-    private readonly FrozenDictionary<string, LocalGroup> _declared;
     private readonly Func<GroupOptions, LocalGroup> _createGroup;
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
@@ -67,6 +66,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <summary>The dropped groups, which are disposed once no request can still be using them.</summary>
     private readonly Queue<(LocalGroup Group, long DroppedAt)> _dropped = [];
 
+    /// <summary>The groups that were declared after the node's start, which this registry disposes.</summary>
+    private readonly List<LocalGroup> _declaredLater = [];
+
+    private volatile FrozenDictionary<string, LocalGroup> _declared;
     private volatile FrozenDictionary<string, LocalGroup> _groups;
     private volatile GroupAnnouncement _announcement;
     private volatile string[] _problems = [];
@@ -105,7 +108,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     }
 
     /// <summary>
-    /// Receives each undeclared group before the group serves a request. Runs under a lock, and must not block.
+    /// Receives each later group before the group serves a request. Runs under a lock, and must not block.
     /// </summary>
     public Action<LocalGroup>? OnCreated { get; set; }
 
@@ -136,6 +139,15 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         }
     }
 
+    /// <summary>The names of this node's declared groups. Each enumeration reflects the groups at that time.</summary>
+    public IEnumerable<string> DeclaredNames
+    {
+        get
+        {
+            foreach (string name in _declared.Keys) yield return name;
+        }
+    }
+
     /// <inheritdoc cref="TrackingGroupTable.Groups"/>
     public IReadOnlyDictionary<string, DependencyTracking> TrackingGroups => _tracking.Groups;
 
@@ -158,6 +170,25 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     /// <summary>Returns whether this node's own configuration has a group with the given name.</summary>
     public bool IsDeclared(string name) => _declared.ContainsKey(name);
+
+    /// <summary>
+    /// Adds a group to this node's configuration, or applies the origin and lifetimes of one that it has. Calls must
+    /// not overlap. A group is not added if it is in use in a way that the options contradict.
+    /// </summary>
+    /// <param name="options">The valid options, which are copied.</param>
+    /// <returns>The names of the settings that take effect only after a restart.</returns>
+    public string[] Declare(GroupOptions options)
+    {
+        options = options.Clone();
+        if (FindDeclared(options.Name) is not { } group) return Add(options);
+        string[] differences = GroupUpdater.FindDifferences(group.Options, options);
+        if (differences is [] || group.HasLoader != options.HasLoader) return differences;
+
+        GroupUpdater.SetLifetimes(group, options);
+        GroupUpdater.SetOrigin(group, options);
+        using (_lock.Enter()) PublishLocked(All);
+        return GroupUpdater.FindDifferences(group.Options, options);
+    }
 
     /// <summary>Returns the group with the given name, and creates it if only other members have it so far.</summary>
     /// <returns>
@@ -268,7 +299,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         using (_lock.Enter())
         {
             _isDisposed = true;
-            created = [.. _lastDeclaredAt.Keys, .. _dropped.Select(each => each.Group)];
+            created = [.. _lastDeclaredAt.Keys, .. _declaredLater, .. _dropped.Select(each => each.Group)];
         }
 
         foreach (LocalGroup group in created) await group.DisposeAsync();
@@ -323,12 +354,55 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private Task<bool[]> PingAsync(IEnumerable<MemberLink> links) => Task.WhenAll(
         links.Select(link => link.TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout)));
 
+    private string[] Add(GroupOptions configured)
+    {
+        // The table of database numbers does not change while the node runs.
+        GroupOptions options = configured.Clone();
+        options.RedisDatabase = null;
+        using (_lock.Enter())
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+
+            // The group is already stored if another member has declared it first, and has sent a request for it.
+            LocalGroup? stored = Find(options.Name);
+            bool hasOtherSlots = (stored is not null && stored.Options.SlotSource != options.SlotSource)
+                || _directory.GetDefinitions(options.Name).Any(other => other.SlotSource != options.SlotSource);
+            if (hasOtherSlots) return ["placement or use of hash tags"];
+            if (options.HasLoader && stored is { Flights: null }) return ["origin"];
+
+            if (stored is not null) GroupUpdater.Adopt(stored, options);
+            LocalGroup group = stored ?? CreateLocked(options);
+            _lastDeclaredAt.Remove(group);
+            _declaredLater.Add(group);
+            group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
+
+            // Callers find the group as soon as it is declared, so it must be announced before that, and again after.
+            if (stored is null) PublishLocked([.. All, group]);
+            _declared = ToFrozen([.. _declared.Values, group]);
+            PublishLocked(All);
+            ApplyDefinitionsLocked();
+            return GroupUpdater.FindDifferences(group.Options, configured);
+        }
+    }
+
+    // Creates the storage of a group, which serves no request until it is published.
+    private LocalGroup CreateLocked(GroupOptions options)
+    {
+        options.Tracking = TrackingGroups.GetValueOrDefault(options.Name);
+        LocalGroup group = _createGroup(options);
+        UpdateReplicaCountsLocked(group);
+        TryMarkForClientsLocked(group);
+        OnCreated?.Invoke(group);
+        group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
+        return group;
+    }
+
     private LocalGroup? Create(string name)
     {
-        if (_declared.ContainsKey(name)) return null;
         using (_lock.Enter())
         {
             if (Find(name) is { } existing) return existing;
+            if (_declared.ContainsKey(name)) return null;
             if (_isDisposed || ChooseOptionsLocked(name) is not { } options) return null;
             bool isDatabase = DatabaseNames.IsNumbered(name);
             if (!isDatabase && _lastDeclaredAt.Keys.Count(each => !IsDatabase(each)) >= MaxUndeclaredGroups)
@@ -337,13 +411,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
                 return null;
             }
 
-            options.Tracking = TrackingGroups.GetValueOrDefault(name);
-            LocalGroup group = _createGroup(options);
-            UpdateReplicaCountsLocked(group);
+            LocalGroup group = CreateLocked(options);
             _lastDeclaredAt[group] = _node.Time.Now;
-            TryMarkForClientsLocked(group);
-            OnCreated?.Invoke(group);
-            group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
             PublishLocked([.. All, group]);
             if (!isDatabase) _node.Tasks.Defer(() => NodeLog.UndeclaredGroupCreated(_node.Logger, name));
             return group;

@@ -70,8 +70,8 @@ internal static class GroupSettings
         + "must use the same value."));
 
     /// <summary>Whether the group has a loader. The loader itself is code, and stays on its member.</summary>
-    public static GroupSetting Loader { get; } =
-        Switch.Bind(nameof(GroupOptions.Loader), group => group.HasLoader, (_, _) => { }, help: "");
+    public static GroupSetting Loader { get; } = Switch.Bind(nameof(GroupOptions.Loader),
+        group => group.HasLoader, (group, value) => group.HasLoaderElsewhere = value, help: "");
 
     /// <summary>The hash of the origin's identity. Members never see the identity itself.</summary>
     public static GroupSetting Origin { get; } = Stamp.Bind(nameof(GroupOptions.OriginVersion),

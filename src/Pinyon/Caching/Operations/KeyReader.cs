@@ -19,10 +19,12 @@ internal sealed class KeyReader(
     EntryReader reader,
     LargeValueReader largeValues,
     IKeyGate gate,
-    ReadThroughLoader? loader,
     GroupCounters counters,
     GroupAnalyzer analyzer)
 {
+    /// <summary>Refreshes the entries that are due, or null if the group has no loader.</summary>
+    public ReadThroughLoader? Loader { get; set; }
+
     /// <inheritdoc cref="EntryStore.Prefetch"/>
     public void Prefetch(ReadOnlySpan<ulong> hashes) => store.Prefetch(hashes);
 
@@ -223,7 +225,7 @@ internal sealed class KeyReader(
             CountHit(key, options);
         }
 
-        loader?.Refresh(key.Copy(reader.SlotMapping));
+        Loader?.Refresh(key.Copy(reader.SlotMapping));
     }
 
     private static PeerResult MarkIncomplete(in PeerResult result, in EntryHeader entry) =>

@@ -101,22 +101,15 @@ internal sealed class LocalGroup : IAsyncDisposable
         Scans = new ScanHandler(new LocalKeyScanner(_store, reader, writer, node.EntryTime), keyCounter, views, node);
 
         // 2. Loading, near caching and invalidation.
-        FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks) : null;
+        Flights = options.HasLoader || options.HasLoaderElsewhere ? new FlightTable(KeyLocks) : null;
         LoadResults = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime);
-        if (flights is not null)
-        {
-            Loader = new ReadThroughLoader(
-                options, LoadResults, flights, Origin, Events, Counters, node.RequestLog,
-                new LoadFailureLog(Name, node.Logger, node.Time), node.Tasks, node.Time, node.TimeProvider);
-        }
-
         NearCache = hasNearCache
             ? new NearCacheCoordinator(options.Name, _share, hotKeys, KeyLocks, Watermarks, Analyzer, views, node)
             : null;
         LoadLeases = new LoadLeaseTable(reader, options.LoadTimeout, plan.QueueBytes, views, node);
         var pruner = new WatermarkPruner(Watermarks, sweeper, NearCache?.Cache, replication.Outages, views, node);
         SlotDropper = new SlotDropper(Watermarks, views, node);
-        Invalidator = new GroupInvalidator(Name, Watermarks, flights, NearCache, node)
+        Invalidator = new GroupInvalidator(Name, Watermarks, Flights, NearCache, node)
         {
             LoadLeases = LoadLeases,
             KeyLocks = KeyLocks,
@@ -155,7 +148,7 @@ internal sealed class LocalGroup : IAsyncDisposable
             node);
 
         // 4. The execution of requests.
-        KeyWriter = new KeyWriter(entries, Receiver, Replicas, NearCache?.Invalidator, flights, hotKeys, views)
+        KeyWriter = new KeyWriter(entries, Receiver, Replicas, NearCache?.Invalidator, Flights, hotKeys, views)
         {
             LoadLeases = LoadLeases,
             KeyLocks = KeyLocks,
@@ -163,7 +156,8 @@ internal sealed class LocalGroup : IAsyncDisposable
         };
         var received = new WriteValueReceiver(largeValues.Writer, entries, replicated, KeyWriter, views);
         Executor = new OperationExecutor(this, received, views, node);
-        KeyReader = new KeyReader(_store, reader, largeValues.Reader, Gate, Loader, Counters, Analyzer);
+        KeyReader = new KeyReader(_store, reader, largeValues.Reader, Gate, Counters, Analyzer);
+        if (options.HasLoader) StartLoader();
         AtomicExecutor = atomic.Create(this, entries.Editor, _store, gate);
 
         // 5. Diagnostics and maintenance.
@@ -185,7 +179,7 @@ internal sealed class LocalGroup : IAsyncDisposable
 
     public string Name { get; }
 
-    /// <summary>The group's options. They change only in a group that this node does not declare.</summary>
+    /// <summary>The group's options. Only <see cref="Groups.GroupRegistry"/> changes them.</summary>
     public GroupOptions Options { get; }
 
     /// <summary>The group's default expiration times.</summary>
@@ -269,13 +263,25 @@ internal sealed class LocalGroup : IAsyncDisposable
     public LoadResultStore LoadResults { get; }
 
     /// <summary>Loads each missing key once, or null if the group has no loader.</summary>
-    public ReadThroughLoader? Loader { get; }
+    public ReadThroughLoader? Loader { get; private set; }
+
+    /// <summary>The loads in progress, or null if the group has no loader and cannot get one.</summary>
+    public FlightTable? Flights { get; }
 
     /// <inheritdoc cref="GroupInspector.GetStatistics"/>
     public GroupStatistics Statistics => Inspector.GetStatistics();
 
     /// <summary>Whether the group has a loader for missing keys.</summary>
     public bool HasLoader => Loader is not null;
+
+    /// <summary>Begins to load missing keys with the loader in <see cref="Options"/>. Requires the flights.</summary>
+    public void StartLoader()
+    {
+        Loader = new ReadThroughLoader(
+            Options, LoadResults, Flights!, Origin, Events, Counters, _node.RequestLog,
+            new LoadFailureLog(Name, _node.Logger, _node.Time), _node.Tasks, _node.Time, _node.TimeProvider);
+        KeyReader.Loader = Loader;
+    }
 
     public async ValueTask DisposeAsync()
     {

@@ -13,7 +13,7 @@ internal sealed class CacheGroupTable(
     private readonly FrozenDictionary<string, CacheGroup> _groups =
         declaredGroups.ToFrozenDictionary(group => group.Options.ShortName, create, StringComparer.Ordinal);
 
-    private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _undeclaredGroups = new();
+    private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _laterGroups = new();
 
     /// <summary>The short names of the groups in this node's own options.</summary>
     public IEnumerable<string> DeclaredNames => _groups.Keys;
@@ -23,6 +23,7 @@ internal sealed class CacheGroupTable(
 
     /// <summary>The names of the groups to list for clients: the declared groups, and the databases in use.</summary>
     public IEnumerable<string> Names => declaredGroups.Select(group => group.Name)
+        .Union(localGroups.DeclaredNames, StringComparer.Ordinal)
         .Union(DatabaseNames.All.Skip(1).Where(localGroups.IsKnown), StringComparer.Ordinal);
 
     /// <summary>Returns a declared group by its short name, or a database, or null. Creates a new database.</summary>
@@ -30,21 +31,21 @@ internal sealed class CacheGroupTable(
     {
         if (_groups.TryGetValue(name, out CacheGroup? declared)) return declared;
         using var scope = CallerContext.Leave();
-        return localGroups.OpenDatabase(name) is { } database
-            ? _undeclaredGroups.GetOrAdd(database, create)
+        return (FindAdded(name) ?? localGroups.OpenDatabase(name)) is { } group
+            ? _laterGroups.GetOrAdd(group, create)
             : null;
     }
 
     /// <summary>Returns a declared group or a database that some member uses, or null.</summary>
     public CacheGroup? Find(string name)
     {
-        if (localGroups.FindDeclared(name) is { } declared) return _groups[declared.Options.ShortName];
+        if (localGroups.FindDeclared(name) is { } declared) return Open(declared.Options.ShortName);
         return DatabaseNames.IsNumbered(name) && localGroups.IsKnown(name) ? Open(name) : null;
     }
 
     /// <summary>Returns a group that only other members or clients declare, or null.</summary>
     public CacheGroup? OpenUndeclared(string name) => localGroups.FindOrCreate(name) is { } group
-        ? _undeclaredGroups.GetOrAdd(group, create)
+        ? _laterGroups.GetOrAdd(group, create)
         : null;
 
     /// <summary>Returns the groups of all applications of the cluster that track dependencies.</summary>
@@ -64,4 +65,11 @@ internal sealed class CacheGroupTable(
 
     /// <summary>Returns whether this node's own options name a group.</summary>
     public bool IsDeclared(string group) => localGroups.IsDeclared(group);
+
+    /// <inheritdoc cref="GroupRegistry.Declare"/>
+    public string[] Declare(GroupOptions options) => localGroups.Declare(options);
+
+    // Returns a group that Declare has added. Such a group has no prefix.
+    private LocalGroup? FindAdded(string name) =>
+        localGroups.FindDeclared(name) is { } group && group.Options.ShortName == name ? group : null;
 }

@@ -1,0 +1,156 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Peering.Identity;
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Values;
+
+namespace Pinyon.Server;
+
+/// <summary>
+/// Reads the configuration again when one of its files changes, or on request. Adds the new groups, applies changed
+/// origins and lifetimes, and logs the other changes, which need a restart.
+/// </summary>
+/// <remarks>
+/// The whole configuration is validated as at startup, and an invalid one changes nothing. It is then read every second
+/// until it is valid, because the mistake may be in another file, such as a token that does not exist yet. All work
+/// happens in the timer of one <see cref="FileReloader{T}"/>, whose calls do not overlap.
+/// </remarks>
+internal sealed partial class ConfigurationReloader(
+    ServerOptions running,
+    ServerGroups groups,
+    PinyonNode node,
+    ILogger<ConfigurationReloader> logger,
+    TimeProvider time) : IHostedService, IDisposable
+{
+    /// <summary>The options of each group as they were last declared, with the changes that need a restart.</summary>
+    private readonly Dictionary<string, GroupOptions> _declared =
+        groups.All.ToDictionary(group => group.Name, StringComparer.Ordinal);
+
+    private FileReloader<ConfigurationReloader>? _files;
+    private volatile string? _problem;
+    private bool _isRequested;
+    private bool _haveFilesChanged;
+
+    /// <summary>Why the configuration cannot be used, for health reports, or null.</summary>
+    public string? Problem => _problem;
+
+    /// <summary>Reloads the configuration within a second, even if its files are unchanged.</summary>
+    public void Request() => Volatile.Write(ref _isRequested, true);
+
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        // The first read counts as a change too, because the files may have changed while the node was starting.
+        _files = new([.. running.Files], ReadFile, _ => MarkChanged(), NullLogger.Instance, time)
+        {
+            OnPolled = _ => Poll(),
+        };
+        return Task.CompletedTask;
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken)
+    {
+        Dispose();
+        return Task.CompletedTask;
+    }
+
+    public void Dispose() => _files?.Dispose();
+
+    // An unreadable file counts as changed. The configuration's reader then reports the reason.
+    private static byte[] ReadFile(string path) => SmallFile.Read(path) is { IsValid: true } file ? file.Value : [];
+
+    private ConfigurationReloader MarkChanged()
+    {
+        _haveFilesChanged = running.Files.Count > 0;
+        return this;
+    }
+
+    private void Poll()
+    {
+        try
+        {
+            bool isRequested = Interlocked.Exchange(ref _isRequested, false);
+            if (isRequested || _haveFilesChanged || _problem is not null) Reload(isRequested);
+
+            // A replaced connection file can name another database.
+            foreach (GroupOptions group in _declared.Values.Where(groups.UpdateOriginVersion))
+            {
+                node.Api.Groups.Declare(group);
+            }
+        }
+        catch (Exception exception)
+        {
+            // Catch every exception, because an unhandled exception in a timer callback terminates the process.
+            Report(ExceptionText.GetMessage(exception), isRequested: false);
+        }
+    }
+
+    private void Reload(bool isRequested)
+    {
+        _haveFilesChanged = false;
+        ConfigurationResult result = ServerOptionsReader.ReadAgain(running);
+        if (result.Options is not { } next)
+        {
+            Report(string.Join(' ', result.Errors), isRequested);
+            return;
+        }
+
+        int count = _declared.Keys.Union(next.Node.Groups.Select(group => group.Name), StringComparer.Ordinal).Count();
+        if (count > running.Node.MemoryPlan.MaxGroups)
+        {
+            Report($"{count} groups do not fit beside the entries. Restart the node to add them.", isRequested);
+            return;
+        }
+
+        List<string> applied = [];
+        List<string> pending = [.. FindOtherChanges(next)];
+        foreach (GroupOptions group in next.Node.Groups) Apply(next, group.Clone(), applied, pending);
+
+        bool isNews = applied.Count > 0 || isRequested || _problem is not null;
+        _problem = null;
+        if (isNews) LogReloaded(logger, string.Join(", ", applied.DefaultIfEmpty("no group has changed")));
+        if (pending.Count > 0) LogNeedsRestart(logger, string.Join("; ", pending));
+    }
+
+    private IEnumerable<string> FindOtherChanges(ServerOptions next)
+    {
+        IEnumerable<string> removedGroups = _declared.Keys
+            .Except(next.Node.Groups.Select(group => group.Name), StringComparer.Ordinal)
+            .Select(name => $"the removal of group {name}");
+        return running.SettingTexts.Where(each => next.SettingTexts[each.Key] != each.Value)
+            .Select(each => each.Key)
+            .Concat(removedGroups);
+    }
+
+    private void Apply(ServerOptions next, GroupOptions group, List<string> applied, List<string> pending)
+    {
+        GroupOptions? before = _declared.GetValueOrDefault(group.Name);
+        ConfiguredGroup? configured = next.Groups.FirstOrDefault(each => each.Options.Name == group.Name);
+        bool isChanged = configured is not null && groups.Update(configured, group);
+        string[] unapplied = node.Api.Groups.Declare(group);
+        if (!node.Api.Groups.IsDeclared(group.Name))
+        {
+            pending.Add($"the new group {group.Name}, which is in use with another {string.Join(" and ", unapplied)}");
+            return;
+        }
+
+        _declared[group.Name] = group;
+        if (before is null) applied.Add($"added group {group.Name}");
+        else if (isChanged) applied.Add($"updated group {group.Name}");
+        if (unapplied.Length > 0) pending.Add($"{string.Join(", ", unapplied)} of group {group.Name}");
+    }
+
+    private void Report(string errors, bool isRequested)
+    {
+        string problem = $"The changed configuration cannot be used, so the previous one stays in effect. {errors}";
+        if (isRequested || problem != _problem) LogInvalid(logger, problem);
+        _problem = problem;
+    }
+
+    [LoggerMessage(40, LogLevel.Information, "Reloaded the configuration: {Changes}.")]
+    private static partial void LogReloaded(ILogger logger, string changes);
+
+    [LoggerMessage(41, LogLevel.Warning, "These changes of the configuration need a restart: {Changes}.")]
+    private static partial void LogNeedsRestart(ILogger logger, string changes);
+
+    [LoggerMessage(42, LogLevel.Warning, "{Problem}")]
+    private static partial void LogInvalid(ILogger logger, string problem);
+}
