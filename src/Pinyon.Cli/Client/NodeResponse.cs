@@ -20,8 +20,8 @@ internal sealed class NodeResponse(NodeClient client, HttpResponseMessage messag
     /// <summary>Whether the value has expired, and was returned because its origin fails.</summary>
     public bool IsStale => GetHeader("Cache-Status")?.Contains("stale-if-error", StringComparison.Ordinal) is true;
 
-    /// <summary>Whether the next read will load the value again. Such a value has one millisecond left.</summary>
-    public bool IsUncacheable => TimeToLive <= 1 || message.Headers.CacheControl is { NoStore: true };
+    /// <summary>Whether the value is private, or has expired. An expired value has one millisecond left.</summary>
+    public bool MayBeUncached => TimeToLive <= 1 || message.Headers.CacheControl is { NoStore: true };
 
     /// <summary>The cursor of a scan's next page, or null.</summary>
     public string? NextCursor => GetHeader(RestHeaders.NextCursor) is { } text ? Uri.UnescapeDataString(text) : null;

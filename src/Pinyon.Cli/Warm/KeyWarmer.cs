@@ -53,9 +53,10 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
             await response.CopyToAsync(static _ => { });
             if (response.IsStale) return new Failure("The origin fails, so the cached value stays expired.", false);
 
-            Count(sum => response.IsUncacheable
-                ? sum with { Uncacheable = sum.Uncacheable + 1 }
-                : sum with { Cached = sum.Cached + 1 });
+            bool isCached = !response.MayBeUncached || await IsServedWithoutLoadAsync(request, cancellationToken);
+            Count(sum => isCached
+                ? sum with { Cached = sum.Cached + 1 }
+                : sum with { Uncacheable = sum.Uncacheable + 1 });
         }
         catch (NodeException exception) when (exception.Status is RangeNotSatisfiable)
         {
@@ -75,6 +76,22 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
         }
 
         return null;
+    }
+
+    // With stale-while-revalidate, even a value that has expired on arrival spares the clients the wait.
+    private async Task<bool> IsServedWithoutLoadAsync(NodeRequest read, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using NodeResponse response =
+                await client.SendAsync(read with { Path = read.Path.With("load", "false") }, cancellationToken);
+            await response.CopyToAsync(static _ => { });
+            return true;
+        }
+        catch (NodeException exception) when (exception.Code is "key_not_found")
+        {
+            return false;
+        }
     }
 
     private void Count(Func<WarmSummary, WarmSummary> update)

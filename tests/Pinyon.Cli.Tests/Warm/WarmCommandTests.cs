@@ -33,13 +33,13 @@ public sealed class WarmCommandTests(WarmCommandTests.Deployment web) : IClassFi
     [Fact]
     public async Task Keys_that_fail_or_may_not_be_cached_are_counted_and_not_repeated()
     {
-        _cli.Input = "c\nforbidden\nprivate\nexpired"u8.ToArray();
+        _cli.Input = "c\nrevalidated\nforbidden\nprivate\nexpired"u8.ToArray();
 
         CliResult result = await _cli.RunAsync("warm", "-", "--json");
 
         result.ExitCode.ShouldBe(ExitCode.ProblemsFound, result.Error);
         JsonNode summary = JsonNode.Parse(result.Output)!;
-        ((int)summary["cached"]!, (int)summary["uncacheable"]!, (int)summary["failed"]!).ShouldBe((1, 2, 1));
+        ((int)summary["cached"]!, (int)summary["uncacheable"]!, (int)summary["failed"]!).ShouldBe((2, 2, 1));
         ((string)summary["firstFailure"]!).ShouldContain("403 Forbidden");
         web.Requests["forbidden"].ShouldBe(1);
     }
@@ -152,7 +152,14 @@ public sealed class WarmCommandTests(WarmCommandTests.Deployment web) : IClassFi
         {
             string key = context.Request.Path.Value![1..];
             int count = Requests.AddOrUpdate(key, 1, (_, before) => before + 1);
-            context.Response.Headers.CacheControl = key is "expired" ? "max-age=0" : key is "private" ? key : "public";
+            context.Response.Headers.CacheControl = key switch
+            {
+                "expired" => "max-age=0",
+                "revalidated" => "max-age=0, stale-while-revalidate=600",
+                "private" => "private",
+                _ => "public",
+            };
+            context.Response.Headers.ETag = "\"1\"";
             context.Response.StatusCode = key switch
             {
                 "empty" => 204,
