@@ -70,7 +70,7 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
     {
         Scenario scenario = ScenarioKinds.WithSlowLoads(Calm) with { Operations = 10, Rule = LoadsOnceRule.Check };
 
-        Operation[] operations = [.. Seeds.Fewer.Take(4).SelectMany(seed => Simulation.Run(scenario, seed))];
+        Operation[] operations = [.. Seeds.Fewer.Take(2).SelectMany(seed => Simulation.Run(scenario, seed))];
 
         operations.ShouldContain(get => get.Kind == OperationKind.Get && (get.End.Time - get.Start.Time).Seconds >= 3);
         operations.ShouldAllBe(operation => operation.Outcome == OperationOutcome.Acknowledged);

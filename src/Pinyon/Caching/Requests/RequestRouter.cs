@@ -154,7 +154,7 @@ internal sealed class RequestRouter
         TargetBatch? lone = batches is [var only] ? only : null;
         ValueTask sending =
             lone is null ? DeliverAsync(call, batches, redirects: 0, token) : SendBatchAsync(call, lone, token);
-        bool hasWaited = !sending.IsCompleted || call.FirstBatches is not null;
+        bool hasWaited = !sending.IsCompleted || lone is { Target.IsLocal: false } || call.FirstBatches is not null;
         await sending;
 
         // 3. Finish the items that no owner has answered.
