@@ -12,6 +12,7 @@ namespace Pinyon.Stress.Tests;
 internal sealed class Workloads(StressCluster cluster) : IDisposable
 {
     private const int BatchSize = 12;
+    private const int LargeBatchSize = 100;
 
     private readonly List<IDisposable> _clients = [];
 
@@ -21,6 +22,7 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
         Database database = cluster.Database;
         TrackedKey[] small = database.AddKeys("small", 400, 0, 300);
         TrackedKey[] large = database.AddKeys("large", 24, 20_000, 400_000);
+        TrackedKey[] medium = database.AddKeys("medium", 800, 3_500, 4_000);
         TrackedKey[] copied = [.. database.AddKeys("copied", 60, 0, 300), .. database.AddKeys("page", 2, 0, 100_000)];
         TrackedKey[] loaded = [.. database.AddKeys("row", 60, 0, 300), .. database.AddKeys("blob", 2, 0, 100_000)];
         TrackedKey[] evicted = database.AddKeys("evicted", 40_000, 0, 30_000);
@@ -60,6 +62,13 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
             ],
             [new RestRoute("REST", http, mixed), new RestRoute("REST batch", http, small) { MaxKeys = BatchSize }],
             [new GrpcRoute("gRPC", grpc, mixed), new GrpcRoute("gRPC batch", grpc, small) { MaxKeys = BatchSize }],
+
+            // These requests and responses share pooled buffers, also while a failed write may still read one.
+            [
+                new RestRoute("REST large", http, large),
+                new RestRoute("REST large batch", http, medium) { MaxKeys = LargeBatchSize },
+                new GrpcRoute("gRPC large", grpc, large),
+            ],
         ];
     }
 

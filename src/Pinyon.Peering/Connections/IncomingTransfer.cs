@@ -100,14 +100,20 @@ internal sealed class IncomingTransfer : ValueStream
     /// <summary>Exempts the time until the next read from the budget's check for stalled transfers.</summary>
     public void AllowPause() => _reservation.MarkProgressing();
 
-    /// <summary>Reserves memory for the whole message, and reads it into a new array.</summary>
+    /// <summary>Reserves memory for the whole message, and reads it into an array.</summary>
+    /// <param name="budget">The budget from which the memory is reserved.</param>
+    /// <param name="timeout">The longest wait for the budget.</param>
+    /// <param name="isPooled">Whether the array is from <see cref="ByteArrays.Rent"/>, and otherwise a new one.</param>
     /// <returns>The message, and the reservation that the caller must dispose.</returns>
-    /// <inheritdoc cref="OpenAsync"/>
-    public async ValueTask<(byte[] Message, BudgetReservation Reservation)> ReadMessageAsync(
-        MemoryBudget budget, TimeSpan timeout)
+    /// <inheritdoc cref="OpenAsync" path="/exception"/>
+    public async ValueTask<(ArraySegment<byte> Message, BudgetReservation Reservation)> ReadMessageAsync(
+        MemoryBudget budget, TimeSpan timeout, bool isPooled = false)
     {
-        await AdmitAsync(budget, Start.MessageLength, GetWindow(budget), timeout);
-        byte[] message = ByteArrays.Allocate((int)Start.MessageLength);
+        int length = (int)Start.MessageLength;
+        int capacity = isPooled ? ByteArrays.RoundUp(length) : length;
+        await AdmitAsync(budget, capacity, GetWindow(budget), timeout);
+        byte[] array = isPooled ? ByteArrays.Rent(capacity) : ByteArrays.Allocate(length);
+        var message = new ArraySegment<byte>(array, 0, length);
         Start.Head.CopyTo(message);
         for (Memory<byte> free = message.AsMemory(Start.Head.Length); !free.IsEmpty;)
         {

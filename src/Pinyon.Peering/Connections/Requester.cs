@@ -244,7 +244,7 @@ internal sealed class Requester
             return (reply, ProtocolError.None);
         }
 
-        (byte[] message, BudgetReservation reservation) =
+        (ArraySegment<byte> message, BudgetReservation reservation) =
             await transfer.ReadMessageAsync(budgets.RepliesReceived, budgetTimeout);
         reservation.Dispose();
         ProtocolError error = ReplyCodec.Read(message, out reply);

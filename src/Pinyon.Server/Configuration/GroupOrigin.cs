@@ -67,7 +67,8 @@ internal sealed class GroupOrigin : IDisposable
         while (!shared.TryAcquire()) shared = Current;
         try
         {
-            return await shared.Loader.LoadAsync(key, context, cancellationToken);
+            // Nothing after the load can block, so it needs no loader thread.
+            return await shared.Loader.LoadAsync(key, context, cancellationToken).ConfigureAwait(false);
         }
         finally
         {

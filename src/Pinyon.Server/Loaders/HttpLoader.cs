@@ -29,6 +29,9 @@ internal sealed class HttpLoader : IOriginLoader
     // stands for the group's options, unless it is a permanent redirect, which restricts nothing.
     //
     // Every request has the same headers, so a response that varies by request header can still be cached.
+    //
+    // This loader never blocks, so it continues on the thread that receives the response. Each await that returned to
+    // the group's loader threads would wake one of them.
     private const int MaxRedirects = 5;
     private const int MaxHeaderKilobytes = 32;
 
@@ -123,7 +126,7 @@ internal sealed class HttpLoader : IOriginLoader
         if (_pauses.Find(key) is { } failure) return failure;
         try
         {
-            return await FetchAsync(key, address, context.Validator, cancellationToken);
+            return await FetchAsync(key, address, context.Validator, cancellationToken).ConfigureAwait(false);
         }
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
             || exception.InnerException is SocketException { SocketErrorCode: SocketError.TryAgain })
@@ -168,7 +171,8 @@ internal sealed class HttpLoader : IOriginLoader
         List<string> tags = [];
         for (int redirects = 0; redirects <= MaxRedirects; redirects++)
         {
-            using HttpResponseMessage response = await SendAsync(address, validator, cancellationToken);
+            using HttpResponseMessage response =
+                await SendAsync(address, validator, cancellationToken).ConfigureAwait(false);
             DateTimeOffset received = _time.GetUtcNow();
             TimeSpan delay = _time.GetElapsedTime(requestTimestamp);
             tags.AddRange(OriginTags.FromHeaders(response.Headers));
@@ -212,8 +216,8 @@ internal sealed class HttpLoader : IOriginLoader
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, address);
         HttpValidator.AddConditions(request, validator);
-        HttpResponseMessage response =
-            await _client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+        HttpResponseMessage response = await _client
+            .SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken).ConfigureAwait(false);
         if (validator is null || response.StatusCode is not HttpStatusCode.NotModified) return response;
         if (HttpValidator.IsConfirmedBy(response, validator)) return response;
 

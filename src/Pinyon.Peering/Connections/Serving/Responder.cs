@@ -191,6 +191,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         try
         {
             PeerRequest? request = null;
+            byte[]? pooled = null;
             bool mayStream = transfer.MayStream && !operation.NeedsValueInMemory();
             if (mayStream) RequestCodec.Read(transfer.Start.Head, transfer, out request);
             context.Limits.ThrowIfTooLong(transfer.Start, isStreamed: request is not null);
@@ -201,7 +202,11 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             }
             else
             {
-                (byte[] message, reservation) = await transfer.ReadMessageAsync(budget, deadline.Remaining);
+                // The store has copied these values, and queues their keys, by the time the handler has a reply.
+                bool isPooled = operation is PeerOperation.Set or PeerOperation.Replicate;
+                (ArraySegment<byte> message, reservation) =
+                    await transfer.ReadMessageAsync(budget, deadline.Remaining, isPooled);
+                pooled = isPooled ? message.Array : null;
                 ProtocolError error = RequestCodec.Read(message, out request);
                 request = request?.PostponeDeadline(transfer.FlowControlDelay)
                     ?? throw new PeerException(PeerFailure.InvalidMessage, ProtocolErrorMessages.Describe(error));
@@ -210,7 +215,9 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             request.BudgetTimeout = deadline.Remaining;
             request.SendingMember = SendingMember;
             request.IsFromPreviousRelease = !connection.IsCurrentProtocol;
-            return await Handler.HandleAsync(request, token);
+            PeerReply reply = await Handler.HandleAsync(request, token);
+            if (pooled is not null) ByteArrays.Return(pooled); // After an exception, the array may still have readers.
+            return reply;
         }
         finally
         {
