@@ -125,9 +125,13 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
 
     private T GetValue<T>(HybridCall call, in TieredLookupResult<T> lookup, LocalFlightResult<T> result)
     {
-        call.Batch?.IsOmitted = result.IsOmitted;
-        bool usesFailSafe = result.Error is not null && HasFailSafeValue(call, lookup);
-        return usesFailSafe ? UseFailSafeValue(call, lookup) : result.GetValue();
+        call.Batch?.IsOmitted = result is OmittedFlight<T>;
+        return result switch
+        {
+            LoadedFlight<T> loaded => loaded.Value,
+            OmittedFlight<T> => default!,
+            FailedFlight<T> failed => HasFailSafeValue(call, lookup) ? UseFailSafeValue(call, lookup) : failed.Throw(),
+        };
     }
 
     private T HandleTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup, EntryDependencies? outer)

@@ -68,10 +68,7 @@ internal sealed class HybridLoadOperation<T>(
             if (IsCancelled) await _leases.AbandonAsync(Lease);
             else await _leases.FailAsync(Lease);
             flight.ValidThroughSequence = long.MaxValue;
-            outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason))
-            {
-                HasFailedAsOrphan = isOrphan,
-            };
+            outcome = new FailedFlight<T>(ExceptionDispatchInfo.Capture(reason), isOrphan);
         }
 
         if (_dependencies?.Combine() is { IsUnshareable: true, Notice: { } notice })
@@ -80,7 +77,7 @@ internal sealed class HybridLoadOperation<T>(
             outcome = outcome with { Dependency = Dependency.Uncacheable with { Notice = notice } };
         }
 
-        bool needsForegroundLoad = outcome.Error is not null && IsRevokedInBackground;
+        bool needsForegroundLoad = outcome is FailedFlight<T> && IsRevokedInBackground;
         if (needsForegroundLoad) components.Notices.Report(_call.KeyText, BorrowedContext);
         _call.Batch?.Pause();
         components.Flights.Complete(flight, outcome, needsForegroundLoad);
@@ -93,7 +90,7 @@ internal sealed class HybridLoadOperation<T>(
         if (await FindOrAcquireLeaseAsync())
         {
             Dependency dependency = _tiers.GetDependency(_call, _lastLookup.Entry!);
-            return new LocalFlightResult<T>(_lastLookup.Value, _lastLookup.Entry) { Dependency = dependency };
+            return new LoadedFlight<T>(_lastLookup.Value, _lastLookup.Entry) { Dependency = dependency };
         }
 
         // 2. Run the factory, and renew the load lease while it runs.
@@ -278,7 +275,7 @@ internal sealed class HybridLoadOperation<T>(
     private void OnSuperseded(bool isOverdue)
     {
         components.Flights.Detach(flight);
-        if (isOverdue) flight.CompletedOrOverdue.TrySetResult();
+        if (isOverdue) flight.Advance(LocalFlightState.Overdue);
     }
 
     private ValueTask<LocalFlightResult<T>> FailSafeAsync(TypedL1Entry<T> stale)
@@ -322,37 +319,5 @@ internal sealed class HybridLoadOperation<T>(
 
         components.Events.Report(HybridCacheEventKind.FactoryFailed, _call.KeyText, _call.Tags, exception);
         return exception;
-    }
-}
-
-/// <summary>The result of a single-flight load: either a value or an exception.</summary>
-/// <param name="Value">The loaded object, which is returned to the caller that started the load.</param>
-/// <param name="Entry">
-/// The cache entry from which the other waiting callers get their own copies of the value, or null if the value cannot
-/// be copied.
-/// </param>
-/// <param name="Error">The exception that the load failed with, or null if the load succeeded.</param>
-internal sealed record LocalFlightResult<T>(T Value, TypedL1Entry<T>? Entry, ExceptionDispatchInfo? Error = null)
-{
-    /// <summary>Whether the load was part of a batch whose factory returned no value for the key.</summary>
-    public bool IsOmitted { get; init; }
-
-    /// <summary>Whether the load failed after its initiator had stopped waiting, which may be the cause.</summary>
-    public bool HasFailedAsOrphan { get; init; }
-
-    /// <summary>The dependency of a factory that receives this result from a nested call.</summary>
-    public Dependency Dependency { get; init; } = Dependency.Uncacheable;
-
-    /// <summary>Returns this result with its own value for a waiting caller, or null if copying fails.</summary>
-    public LocalFlightResult<T>? TryCopy()
-    {
-        if (Entry is null) return this;
-        return Entry.TryRead(out T copy) ? this with { Value = copy } : null;
-    }
-
-    public T GetValue()
-    {
-        Error?.Throw();
-        return Value;
     }
 }

@@ -68,11 +68,8 @@ internal sealed class LoadResultWriter<T>(
         // 4. If the value is current, let all callers that arrived before step 2 use it.
         if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
         bool isCacheable = (item is not null || isOmitted) && (call.WritesCluster || call.WritesL1);
-        return new LocalFlightResult<T>(serialized.Value, entry)
-        {
-            IsOmitted = isOmitted,
-            Dependency = GetDependency(call, serialized, lifetime, isCacheable),
-        };
+        LocalFlightResult<T> result = isOmitted ? new OmittedFlight<T>() : new LoadedFlight<T>(serialized.Value, entry);
+        return result with { Dependency = GetDependency(call, serialized, lifetime, isCacheable) };
     }
 
     /// <summary>Caches the object as this instance's copy of a marker that was read before the factory ran.</summary>
@@ -85,7 +82,7 @@ internal sealed class LoadResultWriter<T>(
         SerializedValue<T> serialized = Serialize(call, value, lifetime, now);
         (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
         Dependency dependency = GetDependency(call, serialized, lifetime, isCacheable: item is not null);
-        var result = new LocalFlightResult<T>(serialized.Value, entry) { Dependency = dependency };
+        var result = new LoadedFlight<T>(serialized.Value, entry) { Dependency = dependency };
         if (item is null) return result;
 
         if (lifetime.Tags.SequenceEqual(marker.Tags, StringComparer.Ordinal))

@@ -10,20 +10,24 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <param name="valueType">The type of the value being loaded.</param>
 internal sealed class LocalFlight(HybridCall call, Type valueType)
 {
+    /// <summary>For each state after the first, the signal that the load has reached or passed it.</summary>
+    private readonly TaskCompletionSource[] _reached = [new(), new(), new()];
+
     public HybridCall Call => call;
 
     /// <summary>Cancels the load's factory. This source has no timer, so it does not need to be disposed.</summary>
     public CancellationTokenSource Cancellation { get; } = new();
 
+    /// <summary>The latest state that the load has reached.</summary>
+    public LocalFlightState State =>
+        (LocalFlightState)(Array.FindLastIndex(_reached, static signal => signal.Task.IsCompleted) + 1);
+
     /// <summary>The load's <see cref="LocalFlightResult{T}"/>, or null while the load is running.</summary>
     public object? Result
     {
         get => Volatile.Read(ref field);
-        set => Volatile.Write(ref field, value);
+        private set => Volatile.Write(ref field, value);
     }
-
-    /// <summary>Completes when the load has a <see cref="Result"/>.</summary>
-    public TaskCompletionSource Completed { get; } = new();
 
     /// <summary>The cancellation token of the initiator, which is the caller whose factory the load runs.</summary>
     public CancellationToken InitiatorCancellation { get; set; }
@@ -44,12 +48,6 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
         HasInitiatorLeft || InitiatorCancellation.IsCancellationRequested || Caller.Revoked.IsCancellationRequested;
 
     /// <summary>
-    /// Completes when the load finishes or when a write invalidates it. In both cases, callers that joined the load
-    /// wake up and check whether they must look up the key again.
-    /// </summary>
-    public TaskCompletionSource Detached { get; } = new();
-
-    /// <summary>
     /// The number of callers that are waiting for this load. Guarded by the lock of <see cref="LocalFlightTable"/>.
     /// </summary>
     public int WaiterCount { get; set; }
@@ -59,12 +57,6 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// <see cref="LocalFlightTable"/>.
     /// </summary>
     public bool ContinuesInBackground { get; set; }
-
-    /// <summary>
-    /// Completes when the load finishes, or when its factory has run for so long that a second load of the key may
-    /// start.
-    /// </summary>
-    public TaskCompletionSource CompletedOrOverdue { get; } = new();
 
     /// <summary>
     /// Identifies the last caller that may use this load's result. Callers are numbered in order of arrival. A caller
@@ -85,7 +77,7 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// or still within its timeout.
     /// </summary>
     public bool IsStillValidFor(long callerSequence) =>
-        callerSequence <= ValidThroughSequence && (Completed.Task.IsCompleted || !CompletedOrOverdue.Task.IsCompleted);
+        callerSequence <= ValidThroughSequence && State is not LocalFlightState.Overdue;
 
     /// <summary>
     /// Returns true if another call for the same key can share this load, because it has the same value type, flags and
@@ -94,6 +86,22 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     public bool IsCompatibleWith(HybridCall other, Type otherType) => valueType == otherType
         && call.Options.IsFailSafeEnabled.GetValueOrDefault() == other.Options.IsFailSafeEnabled.GetValueOrDefault()
         && call.Options.Flags.GetValueOrDefault() == other.Options.Flags.GetValueOrDefault();
+
+    /// <summary>Returns a task that completes when the load has reached or passed a state after the first.</summary>
+    public Task WhenReached(LocalFlightState state) => _reached[(int)state - 1].Task;
+
+    /// <summary>Moves the load to a state, unless it has passed it, and wakes the callers that wait for that.</summary>
+    /// <remarks>The last signal is set first, so that a woken caller sees the new state.</remarks>
+    public void Advance(LocalFlightState state)
+    {
+        for (int i = (int)state - 1; i >= 0; i--) _reached[i].TrySetResult();
+    }
+
+    public void Complete(object result)
+    {
+        Result = result;
+        Advance(LocalFlightState.Completed);
+    }
 
     public void Cancel()
     {
@@ -107,4 +115,20 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
             // taken effect, and the load ends without waiting for the factory.
         }
     }
+}
+
+/// <summary>The states of a <see cref="LocalFlight"/>, which only moves forward, and may skip some.</summary>
+internal enum LocalFlightState
+{
+    /// <summary>Further callers can join the load.</summary>
+    Running,
+
+    /// <summary>A write has invalidated the load. Its callers check whether they must look the key up again.</summary>
+    Detached,
+
+    /// <summary>The factory has run for so long that a second load of the key may start.</summary>
+    Overdue,
+
+    /// <summary>The load has a result.</summary>
+    Completed,
 }

@@ -67,7 +67,7 @@ internal sealed class LocalFlightTable
     /// </summary>
     public void Leave(LocalFlight? flight, bool isInitiator, bool continueInBackground)
     {
-        if (flight is null || flight.Completed.Task.IsCompleted) return;
+        if (flight is null or { State: LocalFlightState.Completed }) return;
         using (_lock.Enter())
         {
             flight.HasInitiatorLeft |= isInitiator;
@@ -102,10 +102,7 @@ internal sealed class LocalFlightTable
             else _foregroundKeys.Remove(flight.Call.KeyText);
         }
 
-        flight.Result = result;
-        flight.Completed.SetResult();
-        flight.CompletedOrOverdue.TrySetResult();
-        flight.Detached.TrySetResult();
+        flight.Complete(result);
     }
 
     /// <summary>
@@ -115,7 +112,7 @@ internal sealed class LocalFlightTable
     public void Detach(LocalFlight flight)
     {
         using (_lock.Enter()) RemoveLocked(flight);
-        flight.Detached.TrySetResult();
+        flight.Advance(LocalFlightState.Detached);
     }
 
     /// <summary>
@@ -132,7 +129,7 @@ internal sealed class LocalFlightTable
             write();
         }
 
-        detached?.ForEach(static flight => flight.Detached.TrySetResult());
+        detached?.ForEach(static flight => flight.Advance(LocalFlightState.Detached));
     }
 
     /// <summary>

@@ -101,7 +101,11 @@ internal sealed class LocalFlightWaiter<T>(
         if (_callerSequence > _flight.ValidThroughSequence) return null;
         if (IsInitiator)
         {
-            if (result.Error is { } error && _flight.Caller.MustSee(error.SourceException)) error.Throw();
+            if (result is FailedFlight<T> { Error: var error } && _flight.Caller.MustSee(error.SourceException))
+            {
+                error.Throw();
+            }
+
             return result;
         }
 
@@ -116,8 +120,9 @@ internal sealed class LocalFlightWaiter<T>(
         // One of the waiting callers runs its own factory if the load has failed without its initiator, if a batch
         // factory had no value for the key, or if the load's queries were already too old when this caller arrived.
         bool isTooOld = !components.Tiers.Freshness.Allows(result.Dependency.Reads, _call.CalledAt);
-        bool needsOtherFactory = result.HasFailedAsOrphan || isTooOld || (result.IsOmitted && _call.Batch is null);
-        _hasWaitedForOrphan |= result.HasFailedAsOrphan;
+        bool isOrphan = result is FailedFlight<T> { IsOrphan: true };
+        bool needsOtherFactory = isOrphan || isTooOld || (result is OmittedFlight<T> && _call.Batch is null);
+        _hasWaitedForOrphan |= isOrphan;
         if (needsOtherFactory) _flight = null;
         return needsOtherFactory ? null : copy;
     }
@@ -132,11 +137,11 @@ internal sealed class LocalFlightWaiter<T>(
     private Task Attach(in TieredLookupResult<T> lookup)
     {
         bool keepsFlight = !_call.StartsOwnLoad && _flight?.IsStillValidFor(_callerSequence) is true;
-        if (keepsFlight) return _flight!.CompletedOrOverdue.Task;
+        if (keepsFlight) return _flight!.WhenReached(LocalFlightState.Overdue);
 
         Flights.Leave(_flight, isInitiator: false, continueInBackground: false);
         _flight = JoinOrStart(lookup);
-        return IsInitiator ? _flight.Completed.Task : _flight.Detached.Task;
+        return _flight.WhenReached(IsInitiator ? LocalFlightState.Completed : LocalFlightState.Detached);
     }
 
     private LocalFlight JoinOrStart(in TieredLookupResult<T> lookup)
