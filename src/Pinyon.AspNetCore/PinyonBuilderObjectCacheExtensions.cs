@@ -1,21 +1,17 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Diagnostics.Metrics;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.AspNetCore.Typed;
 
 namespace Pinyon;
 
 /// <summary>
-/// Extension methods for <see cref="PinyonBuilder"/> that add object caches (<see cref="HybridCache"/> and typed
-/// groups) and their serializers.
+/// Extension methods for <see cref="PinyonBuilder"/> that add a <see cref="HybridCache"/>, and the serializers
+/// that it shares with typed groups.
 /// </summary>
 public static class PinyonBuilderObjectCacheExtensions
 {
@@ -69,65 +65,6 @@ public static class PinyonBuilderObjectCacheExtensions
         ArgumentException.ThrowIfNullOrWhiteSpace(name, nameof(serviceKey));
         ArgumentNullException.ThrowIfNull(builder);
         return AddHybridCacheCore(builder, serviceKey, $"{HybridGroupName}-{name}", configure);
-    }
-
-    /// <summary>
-    /// Adds a cache group of objects, and registers an <see cref="ITypedGroup{T}"/> for it with the group's name as the
-    /// service key. The first group of each type can also be injected without a key.
-    /// </summary>
-    /// <typeparam name="T">The type of the cached objects.</typeparam>
-    /// <param name="builder">The builder of the node.</param>
-    /// <param name="name">The group's name.</param>
-    /// <param name="configure">Modifies the group's options.</param>
-    /// <returns>The same builder, for chaining.</returns>
-    public static PinyonBuilder AddTypedGroup<T>(
-        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
-        where T : class
-    {
-        ArgumentNullException.ThrowIfNull(builder);
-        string key = GetTypedGroupKey(builder, name);
-        builder.Services.AddMetrics().TryAddSingleton<ValueCodecProvider>();
-        builder.Services.TryAddKeyedSingleton<ITypedGroup<T>>(key, (services, _) =>
-            new TypedGroup<T>(
-                GetGroup(services, builder, name),
-                services.GetRequiredService<ValueCodecProvider>().GetCodec<T>(),
-                new TypeMismatchReporter(
-                    GetGroup(services, builder, name).Api.Options.Name,
-                    services.GetRequiredService<IMeterFactory>(),
-                    services.GetRequiredService<ILoggerFactory>()),
-                services.GetKeyedService<LocalLoader<T>>(key)));
-        builder.Services.TryAddSingleton(services => services.GetRequiredKeyedService<ITypedGroup<T>>(key));
-        return builder.AddGroup(name, configure);
-    }
-
-    /// <summary>
-    /// Adds a read-through cache group of objects, and registers an <see cref="ITypedGroup{T}"/> for it. When a key is
-    /// missing, the node that owns the key loads it with a <typeparamref name="TLoader"/> service.
-    /// </summary>
-    /// <typeparam name="T">The type of the cached objects.</typeparam>
-    /// <typeparam name="TLoader">
-    /// The loader. It is registered as a scoped service unless it is already registered.
-    /// </typeparam>
-    /// <param name="builder">The builder of the node.</param>
-    /// <param name="name">The group's name, which is also the service key of the <see cref="ITypedGroup{T}"/>.</param>
-    /// <param name="configure">Modifies the group's options.</param>
-    /// <returns>The same builder, for chaining.</returns>
-    public static PinyonBuilder AddTypedGroup<
-        T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(
-        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
-        where T : class
-        where TLoader : class, ITypedLoader<T>
-    {
-        builder.AddTypedGroup<T>(name).Services.TryAddScoped<TLoader>();
-        builder.Services.AddKeyedSingleton<LocalLoader<T>>(GetTypedGroupKey(builder, name), static (services, _) =>
-            async (key, cancellationToken) =>
-            {
-                await using AsyncServiceScope scope = services.CreateAsyncScope();
-                TLoader loader = scope.ServiceProvider.GetRequiredService<TLoader>();
-                T? value = await loader.LoadAsync(key, cancellationToken);
-                return value is null ? null : (value, loader.GetTags(key, value));
-            });
-        return builder.AddGroup<SerializingLoader<T, TLoader>>(name, configure);
     }
 
     /// <summary>
@@ -201,33 +138,6 @@ public static class PinyonBuilderObjectCacheExtensions
         return builder;
     }
 
-    private static string GetTypedGroupKey(PinyonBuilder builder, string name) =>
-        builder.Key is null ? name : $"{builder.Key}/{name}";
-
     private static CacheGroup GetGroup(IServiceProvider services, PinyonBuilder builder, string name) =>
         services.GetRequiredKeyedService<PinyonNode>(builder.Key).GetGroup(name);
-
-    /// <summary>
-    /// Adapts a typed loader to <see cref="IGroupLoader"/> by serializing the object that it returns.
-    /// </summary>
-    private sealed class SerializingLoader<T, TLoader>(TLoader loader, ValueCodecProvider codecs) : IGroupLoader
-        where T : class
-        where TLoader : ITypedLoader<T>
-    {
-        public async ValueTask<LoadResult> LoadAsync(
-            CacheKey key, LoadContext context, CancellationToken cancellationToken)
-        {
-            ValueCodec<T> codec = codecs.GetCodec<T>();
-            string text = key.ToString();
-            if (await loader.LoadAsync(text, cancellationToken) is not { } value) return LoadResult.NotFound;
-            value = codec.Materialize(value);
-            ReadOnlyMemory<byte> bytes = codec.ToBytes(value);
-            return LoadResult.Found(bytes) with
-            {
-                Flags = codec.Copy(value, bytes).Loss is null ? codec.TypeId : TypeIdentifier.Unreadable,
-                ContentType = codec.Shape.MediaType,
-                Tags = loader.GetTags(text, value),
-            };
-        }
-    }
 }

@@ -30,7 +30,7 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         | DynamicallyAccessedMemberTypes.NonPublicConstructors | DynamicallyAccessedMemberTypes.PublicProperties;
 
     /// <summary>
-    /// Tags each <c>HybridCache</c> entry and each page of the output cache with the rows and tables that it queries
+    /// Tags each <c>HybridCache</c> entry, loaded value and output cache page with the rows and tables that it queries
     /// through <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns. The removal
     /// also reaches the caches of other applications in the cluster that call this method. Any other change is visible
     /// within <see cref="EntityFrameworkCoreCacheOptions.MaxStaleness"/>.
@@ -79,12 +79,17 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
             new ConfigureNamedOptions<PinyonHybridCacheOptions>(name: null, cache => cache.TrackDependencies = true)));
 
         services.PostConfigureAll<PinyonOptions>(AnnounceTrackingCaches);
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IPostConfigureOptions<PinyonOptions>, TrackedLoader.Installer>());
         services.AddSingleton(new InvalidatedCluster(builder.Key));
 
         string name = typeof(TContext).Name;
         builder.Options.Validate(
-            node => node.HybridCaches.Count > 0 || services.Any(each => each.ServiceType == typeof(DependentPages)),
-            $"AddEntityFrameworkCore<{name}> has no cache to invalidate. Call AddHybridCache or AddOutputCache too.");
+            node => node.HybridCaches.Count > 0
+                || node.Groups.Any(group => group is { HasLoader: true })
+                || services.Any(each => each.ServiceType == typeof(DependentPages)),
+            $"AddEntityFrameworkCore<{name}> has no cache to invalidate. Call AddHybridCache or AddOutputCache too, "
+            + "or add a group with a loader.");
         builder.Options.Validate(
             _ => ReceivesOptions<TContext>(services),
             $"AddEntityFrameworkCore cannot observe {name}. Register it with AddDbContext or AddDbContextFactory, and "

@@ -191,6 +191,7 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
                 .AddGroup(PlainGroup, group => group.ReplicaCount = 0)
                 .AddGroup(NearCacheGroup, group => group.NearCacheMinReadsPerSecond = 1)
                 .AddGroup(LoadedGroup, group => group.Loader = LoadAsync)
+                .AddGroup("typed", (string key, CancellationToken token) => Database.LoadAsync(key, token))
                 .AddGroup(FullGroup)
                 .AddHybridCache()
                 .AddDistributedCache();

@@ -27,6 +27,7 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
         TrackedKey[] loaded = [.. database.AddKeys("row", 60, 0, 300), .. database.AddKeys("blob", 2, 0, 100_000)];
         TrackedKey[] evicted = database.AddKeys("evicted", 40_000, 0, 30_000);
         TrackedKey[] objects = [.. database.AddKeys("object", 60, 0, 300), .. database.AddKeys("list", 2, 0, 100_000)];
+        TrackedKey[] typed = [.. database.AddKeys("typed", 60, 0, 300), .. database.AddKeys("photo", 2, 0, 100_000)];
         TrackedKey[] sessions =
             [.. database.AddKeys("session", 200, 0, 300), .. database.AddKeys("cart", 8, 0, 100_000)];
         TrackedKey[] mixed = [.. small, .. large[..8]];
@@ -36,6 +37,7 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
         CacheGroup[] members = plain[..^1];
         TrackedKey[][] own = [.. members.Select((group, node) => small
             .Where(key => group.GetOwner(key.Key) == cluster.Applications[node].Node.Self).ToArray())];
+        ITypedGroup<string, byte[]>[] typedGroups = GetServices<ITypedGroup<string, byte[]>>();
         IDatabase[] redis = await ConnectRedisAsync();
         HttpClient[] http = [.. cluster.ServerPorts.Select(ports => ConnectHttp(ports.Http))];
         Cache.CacheClient[] grpc = [.. cluster.ServerPorts.Select(ports => ConnectGrpc(ports.Grpc))];
@@ -55,6 +57,10 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
             CreateGroupRoutes("load", StressCluster.LoadedGroup, loaded),
             CreateGroupRoutes("full cache", StressCluster.FullGroup, evicted),
             [new HybridCacheRoute(GetServices<HybridCache>(), database, objects)],
+            [
+                new TypedGroupRoute("typed", typedGroups, typed),
+                new TypedGroupRoute("typed batch", typedGroups, typed) { MaxKeys = BatchSize },
+            ],
             [new DistributedCacheRoute(GetServices<IBufferDistributedCache>(), sessions)],
             [
                 new RedisRoute("Redis", redis, mixed),

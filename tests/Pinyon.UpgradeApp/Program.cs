@@ -22,6 +22,7 @@ builder.AddPinyon(options => options.MemoryBytes = 64 << 20)
         options.DefaultEntryOptions = new PinyonEntryOptions { Expiration = lifetime };
         options.CompressAboveBytes = 1000;
     })
+    .AddTypedGroup<Item, ItemLoader>("items")
     .AddDistributedCache()
     .AddOutputCache()
     .AddEntityFrameworkCore<ItemContext>()
@@ -40,6 +41,14 @@ app.MapPut("/rows/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/rows/{key}", GetRowAsync);
 app.MapPut("/pages/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/pages/{key}", GetRowAsync).CacheOutput(policy => policy.Expire(lifetime));
+
+// The previous release does not track the queries of a loader, so its applications remove the key themselves.
+app.MapPut("/items/{key}/{number:int}", async (string key, int number, ITypedGroup<Item> items) =>
+{
+    await SaveRowAsync(key, number);
+    await items.RemoveAsync(key);
+});
+app.MapGet("/items/{key}", async (string key, ITypedGroup<Item> items) => (await items.GetAsync(key))?.Number);
 
 app.MapPut("/objects/{key}/{number:int}", (string key, int number, HybridCache cache) =>
     cache.SetAsync(key, new Note(number)));

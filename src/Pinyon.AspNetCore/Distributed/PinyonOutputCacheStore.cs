@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.ExceptionServices;
 using Microsoft.AspNetCore.OutputCaching;
+using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
@@ -77,9 +78,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
     public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        tag = KeyNormalizer.ToTag(tag);
-        if (await group.Api.Removals.TryRemoveAtOnceAsync([tag], others: [], cancellationToken)) return;
-        await group.Api.Removals.RemoveByTagAsync(tag, cancellationToken);
+        await new TagRemover([group], pages: []).RemoveAsync([KeyNormalizer.ToTag(tag)], cancellationToken);
     }
 
     private static ReadOnlySequence<byte> Prepend(TableReads reads, in ReadOnlySequence<byte> response)

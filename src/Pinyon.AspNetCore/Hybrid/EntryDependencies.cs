@@ -12,7 +12,7 @@ namespace Pinyon.AspNetCore.Hybrid;
 /// An entry's version dates from before its factory ran, so a tag that is recorded here also rejects the entry if it
 /// was removed earlier during the run. The models are TxCache (Ports et al., OSDI 2010) and Drupal's cache tags.
 /// </remarks>
-/// <param name="cache">Identifies the <c>HybridCache</c> that runs the factory, or is null for a page.</param>
+/// <param name="cache">Identifies the <c>HybridCache</c> or the loader that runs, or is null for a page.</param>
 /// <param name="freshness">Provides the clock by which entries expire, and the state of the tables.</param>
 internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
 {
@@ -36,6 +36,8 @@ internal sealed class EntryDependencies(object? cache, FreshnessRule freshness)
     private long? _calledAt;
 
     public object? Cache => cache;
+
+    public FreshnessRule Freshness => freshness;
 
     /// <summary>The current time, on the clock of <see cref="Dependency.ExpiresAt"/>.</summary>
     public long Now => freshness.Clock.Now;

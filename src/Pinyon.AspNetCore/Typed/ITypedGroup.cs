@@ -1,47 +1,75 @@
 namespace Pinyon;
 
 /// <summary>A strongly typed view of a cache group that serializes and deserializes its values.</summary>
-/// <typeparam name="T">The type of the cached objects.</typeparam>
+/// <typeparam name="TKey">The type of the keys, which the group stores as text.</typeparam>
+/// <typeparam name="TValue">
+/// The type of the cached objects. A missing value is null, so a value type must be nullable, as in <c>decimal?</c>.
+/// </typeparam>
 /// <remarks>
+/// <para>
+/// A repeated read is served from this process's memory until the entry is written, removed or expired. Callers share
+/// an immutable object, and each receives its own copy of a mutable one.
+/// </para>
+/// <para>
 /// Values are stored exactly as the serializer writes them (JSON by default), so clients in other languages can read
 /// them. An entry's flags identify its type, and an entry of another type is a miss. So is a loaded entry whose type
-/// had other members. An entry with flags below 65,536 is read as <typeparamref name="T"/>. Serializer exceptions
+/// had other members. An entry with flags below 65,536 is read as <typeparamref name="TValue"/>. Serializer exceptions
 /// propagate to the caller. When a type changes incompatibly, use a new group or new keys for the values that you set.
+/// </para>
 /// </remarks>
-public interface ITypedGroup<T>
-    where T : class
+public interface ITypedGroup<TKey, TValue>
+    where TKey : notnull
 {
     /// <summary>The underlying cache group, whose values are bytes. Use it to remove a prefix, for example.</summary>
     ICacheGroup Untyped { get; }
 
     /// <inheritdoc cref="ICacheGroup.GetAsync"/>
-    ValueTask<T?> GetAsync(string key, CancellationToken cancellationToken = default);
+    ValueTask<TValue?> GetAsync(TKey key, CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="ICacheGroup.GetIfPresentAsync"/>
-    ValueTask<T?> GetIfPresentAsync(string key, CancellationToken cancellationToken = default);
+    ValueTask<TValue?> GetIfPresentAsync(TKey key, CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="ICacheGroup.GetManyAsync"/>
-    ValueTask<IReadOnlyList<TypedGetResult<T>>> GetManyAsync(
-        IReadOnlyList<string> keys, CancellationToken cancellationToken = default);
+    ValueTask<IReadOnlyList<TypedGetResult<TKey, TValue>>> GetManyAsync(
+        IReadOnlyList<TKey> keys, CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="ICacheGroup.SetAsync"/>
     ValueTask SetAsync(
-        string key, T value, TypedEntryOptions options = default, CancellationToken cancellationToken = default);
+        TKey key, TValue value, TypedEntryOptions options = default, CancellationToken cancellationToken = default);
 
     /// <summary>Stores several objects, with one request to each owner. The batch is not atomic.</summary>
     /// <returns>One result for each element of <paramref name="values"/>, in the same order.</returns>
     ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
-        IEnumerable<KeyValuePair<string, T>> values,
+        IEnumerable<KeyValuePair<TKey, TValue>> values,
         TypedEntryOptions options = default,
         CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="ICacheGroup.RemoveAsync"/>
-    ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken = default);
+    ValueTask<bool> RemoveAsync(TKey key, CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="ICacheGroup.RemoveManyAsync"/>
     ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
-        IReadOnlyList<string> keys, CancellationToken cancellationToken = default);
+        IReadOnlyList<TKey> keys, CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="ICacheGroup.RemoveByTagAsync"/>
     ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default);
+}
+
+/// <summary>An <see cref="ITypedGroup{TKey, TValue}"/> whose keys are strings.</summary>
+/// <typeparam name="T">The type of the cached objects.</typeparam>
+public interface ITypedGroup<T> : ITypedGroup<string, T>
+{
+    /// <inheritdoc cref="ICacheGroup.GetManyAsync"/>
+    new ValueTask<IReadOnlyList<TypedGetResult<T>>> GetManyAsync(
+        IReadOnlyList<string> keys, CancellationToken cancellationToken = default);
+
+    /// <inheritdoc/>
+    async ValueTask<IReadOnlyList<TypedGetResult<string, T>>> ITypedGroup<string, T>.GetManyAsync(
+        IReadOnlyList<string> keys, CancellationToken cancellationToken)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        IReadOnlyList<TypedGetResult<T>> results = await GetManyAsync(keys, cancellationToken);
+        return [.. results.Select(static each =>
+            new TypedGetResult<string, T> { Key = each.Key, Value = each.Value, Error = each.Error })];
+    }
 }

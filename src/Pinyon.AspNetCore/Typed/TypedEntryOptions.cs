@@ -1,9 +1,15 @@
 namespace Pinyon;
 
-/// <summary>The expiration and tags of an object that is written to an <see cref="ITypedGroup{T}"/>.</summary>
+/// <summary>The expiration and tags of an object in an <see cref="ITypedGroup{TKey, TValue}"/>.</summary>
 public readonly record struct TypedEntryOptions
 {
-    /// <inheritdoc cref="CacheValue.TimeToLive"/>
+    /// <summary>The options with which a loaded object is returned, but not cached.</summary>
+    public static TypedEntryOptions DoNotCache => new() { TimeToLive = TimeSpan.Zero };
+
+    /// <summary>
+    /// The time after which the entry expires. Null uses the group's default. A loaded object is not cached if the time
+    /// is zero or negative, and a write rejects such a time.
+    /// </summary>
     public TimeSpan? TimeToLive { get; init; }
 
     /// <inheritdoc cref="CacheValue.Tags"/>

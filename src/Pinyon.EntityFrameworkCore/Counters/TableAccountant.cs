@@ -270,7 +270,7 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
 
         PinyonNode node = _services.GetPinyonNode(_services.GetServices<InvalidatedCluster>().First().NodeKey);
         CacheGroup? group = node.Api.Groups.DeclaredNames.Order(StringComparer.Ordinal).Select(node.GetGroup)
-            .FirstOrDefault(each => each.Api.Options.Tracking is not DependencyTracking.None);
+            .FirstOrDefault(each => each.Api is { HasLoader: false, Options.Tracking: not DependencyTracking.None });
         return group is null
             ? null
             : new MonitorHost(

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.Configuration;
-using Pinyon.Invalidation;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 
@@ -22,6 +21,11 @@ internal sealed class DependentCaches(IServiceProvider services)
     private readonly PinyonNode[] _nodes =
         [.. services.GetServices<InvalidatedCluster>().Distinct().Select(each => services.GetPinyonNode(each.NodeKey))];
 
+    private readonly CacheGroup[] _ownLoaded = [.. services.GetServices<NodeServiceKey>()
+        .Select(key => services.GetPinyonNode(key.Value))
+        .SelectMany(node => node.Api.Groups.DeclaredNames.Select(node.GetGroup))
+        .Where(group => group.Api is { HasLoader: true, Options.Tracking: not DependencyTracking.None })];
+
     private readonly ConditionalWeakTable<CacheGroup, object?> _observed = [];
     private readonly OrderedLock _lock = new();
 
@@ -30,7 +34,7 @@ internal sealed class DependentCaches(IServiceProvider services)
     /// </summary>
     private readonly Dictionary<string, CacheGroup[]> _knownAtFailure = [];
 
-    /// <summary>The groups of this application's own caches.</summary>
+    /// <summary>The groups of this application's own <c>HybridCache</c> instances and output cache.</summary>
     public IEnumerable<CacheGroup> OwnGroups =>
         _ownCaches.Select(cache => cache.Group).Append(_ownPages?.Group).OfType<CacheGroup>();
 
@@ -49,7 +53,8 @@ internal sealed class DependentCaches(IServiceProvider services)
             for (Dictionary<CacheGroup, DependencyTracking>? reached = null; !AreAllIn(groups, reached);)
             {
                 reached = groups;
-                if (!await TryRemoveAtOnceAsync(groups, tags)) await RemoveInTurnAsync();
+                await CreateRemover(groups).RemoveAsync(tags, CancellationToken.None);
+                foreach (ClusterHybridCache cache in _ownCaches) cache.ReportRemoved(tags);
 
                 // A starting application defers its removals without an error.
                 isDeferred |= mayDefer && groups.Keys.Any(group => group.Api.Removals.HasPending);
@@ -63,19 +68,6 @@ internal sealed class DependentCaches(IServiceProvider services)
         {
             if (!isDelivered) RecordFailure(changes.DatabaseTag, tags[0], [.. groups.Keys]);
         }
-
-        Task RemoveInTurnAsync()
-        {
-            var entries = Task.WhenAll(Select(groups, DependencyTracking.Entries).Select(RemoveEntriesAsync));
-            IEnumerable<Task> pages = Select(groups, DependencyTracking.Pages)
-                .Select(group => new DependentPages(group).RemoveAfterAsync(entries, tags));
-            return Task.WhenAll([entries, .. pages]);
-        }
-
-        Task RemoveEntriesAsync(CacheGroup group) =>
-            Array.Find(_ownCaches, cache => cache.Group == group)?.RemoveEntriesAsync(tags)
-            ?? BatchRemover.RemoveAsync(
-                group, tags, (tag, token) => new(group.Api.Removals.RemoveByTagAsync(tag, token)));
     }
 
     /// <summary>Lets the next removal start without waiting for one that is running on this node.</summary>
@@ -99,20 +91,17 @@ internal sealed class DependentCaches(IServiceProvider services)
         Dictionary<CacheGroup, DependencyTracking> groups, DependencyTracking kind) =>
         groups.Where(group => group.Value.HasFlag(kind)).Select(group => group.Key);
 
-    private async Task<bool> TryRemoveAtOnceAsync(Dictionary<CacheGroup, DependencyTracking> groups, string[] tags)
+    private TagRemover CreateRemover(Dictionary<CacheGroup, DependencyTracking> groups)
     {
-        RemovalReplayer[] all =
-            [.. groups.Where(each => each.Value is not DependencyTracking.None).Select(each => each.Key.Api.Removals)];
-        if (all is not [var first, .. var others] || !await first.TryRemoveAtOnceAsync(tags, others)) return false;
-
-        foreach (ClusterHybridCache cache in _ownCaches) cache.ReportRemoved(tags);
-        return true;
+        CacheGroup[] entries = [.. Select(groups, DependencyTracking.Entries).Except(_ownLoaded)];
+        return new TagRemover(entries, [.. Select(groups, DependencyTracking.Pages)]) { Loaded = _ownLoaded };
     }
 
     private Dictionary<CacheGroup, DependencyTracking> FindGroups()
     {
         Dictionary<CacheGroup, DependencyTracking> groups = [];
         foreach (ClusterHybridCache own in _ownCaches) groups[own.Group] = own.Group.Api.Options.Tracking;
+        foreach (CacheGroup own in _ownLoaded) groups[own] = own.Api.Options.Tracking;
         if (_ownPages?.Group is { } pages) groups[pages] = pages.Api.Options.Tracking;
         foreach (PinyonNode node in _nodes)
         {

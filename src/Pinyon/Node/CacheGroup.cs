@@ -40,6 +40,7 @@ public sealed class CacheGroup : ICacheGroup
     public const int MaxPrefixLength = PeerItem.MaxPrefixLength;
 
     private readonly KeyGetter _getter;
+    private readonly Func<Action<CacheEntry?>?>? _beginRead;
     private readonly Broadcaster _broadcaster;
     private readonly KeyExplainer _explainer;
     private readonly AtomicUpdateSender _updater;
@@ -57,6 +58,7 @@ public sealed class CacheGroup : ICacheGroup
     {
         Router = router;
         _getter = router.Getter;
+        _beginRead = router.LocalGroup.Options.BeginRead;
         _broadcaster = new Broadcaster(router.LocalGroup, views, node);
         _explainer = new KeyExplainer(router, views, node);
         _scanner = new ClusterScanner(router, scans, views);
@@ -97,7 +99,7 @@ public sealed class CacheGroup : ICacheGroup
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _getter.GetAsync(key, load: true, streams: false, options: null, cancellationToken);
+        return ReadAsync(key, load: true, cancellationToken);
     }
 
     /// <summary>
@@ -122,6 +124,7 @@ public sealed class CacheGroup : ICacheGroup
     {
         using var scope = CallerContext.Leave();
         ArgumentNullException.ThrowIfNull(destination);
+        _beginRead?.Invoke();
         return _getter.CopyToAsync(key, destination, cancellationToken);
     }
 
@@ -155,6 +158,7 @@ public sealed class CacheGroup : ICacheGroup
         CacheKey key, Index start = default, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
+        _beginRead?.Invoke();
         return Api.OpenAtAsync(key, load: true, start, cancellationToken);
     }
 
@@ -162,7 +166,7 @@ public sealed class CacheGroup : ICacheGroup
     public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _getter.GetAsync(key, load: false, streams: false, options: null, cancellationToken);
+        return ReadAsync(key, load: false, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -170,6 +174,7 @@ public sealed class CacheGroup : ICacheGroup
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
+        _beginRead?.Invoke();
         return _batches.ReadAsync(keys, maxBytes: long.MaxValue, cancellationToken);
     }
 
@@ -187,6 +192,7 @@ public sealed class CacheGroup : ICacheGroup
         IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
+        _beginRead?.Invoke();
         return _batches.ReadAsync(keys, maxBytes, cancellationToken);
     }
 
@@ -196,6 +202,11 @@ public sealed class CacheGroup : ICacheGroup
         using var scope = CallerContext.Leave();
         try
         {
+            if (Router.Local.TrySetPlain(key, value, out SetOutcome outcome))
+            {
+                return outcome.Error is { } refusal ? ValueTask.FromException(refusal) : default;
+            }
+
             // An async method would allocate a second task for a write that waits.
             PeerItem item = ItemMapper.ToItem(key, value);
             ValueTask<PeerResult> write = Router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
@@ -314,6 +325,7 @@ public sealed class CacheGroup : ICacheGroup
         CacheKey key, TimeSpan leaseDuration, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
+        _beginRead?.Invoke();
         return _leases.GetOrLeaseAsync(key, leaseDuration, load: true, streamLargeValue: false, cancellationToken);
     }
 
@@ -428,5 +440,19 @@ public sealed class CacheGroup : ICacheGroup
     {
         using var scope = CallerContext.Leave();
         return _explainer.ExplainAsync(key, cancellationToken);
+    }
+
+    private ValueTask<CacheEntry?> ReadAsync(in CacheKey key, bool load, CancellationToken cancellationToken)
+    {
+        return _beginRead?.Invoke() is { } complete
+            ? ObserveAsync(_getter.GetAsync(key, load, streams: false, options: null, cancellationToken), complete)
+            : _getter.GetAsync(key, load, streams: false, options: null, cancellationToken);
+
+        static async ValueTask<CacheEntry?> ObserveAsync(ValueTask<CacheEntry?> read, Action<CacheEntry?> complete)
+        {
+            CacheEntry? entry = await read;
+            complete(entry);
+            return entry;
+        }
     }
 }

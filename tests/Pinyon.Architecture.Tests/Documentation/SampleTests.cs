@@ -9,6 +9,7 @@ public sealed class SampleTests
     private const string Before = """
         using System; using System.Collections.Generic; using System.Net; using System.Threading;
         using System.Linq; using System.Text.RegularExpressions; using System.Threading.Tasks;
+        using System.Net.Http; using System.Net.Http.Json;
         using Microsoft.AspNetCore.Builder; using Microsoft.EntityFrameworkCore;
         using Microsoft.Extensions.DependencyInjection;
         using Microsoft.Extensions.Hosting; using Microsoft.Extensions.Logging;

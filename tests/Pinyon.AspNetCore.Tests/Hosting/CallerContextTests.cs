@@ -64,6 +64,7 @@ public sealed class CallerContextTests
 
             CallAll(_group);
             CallAll(services.GetRequiredService<ITypedGroup<string>>());
+            CallAll(services.GetRequiredService<ITypedGroup<string, string>>());
             CallAll(services.GetRequiredService<PinyonHybridCache>());
             CallAll(services.GetRequiredService<IDistributedCache>());
             CallAll(services.GetRequiredService<IBufferDistributedCache>());

@@ -1,4 +1,7 @@
+using System.Net;
+using System.Net.Http.Json;
 using System.Text.RegularExpressions;
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection;
@@ -117,6 +120,43 @@ public sealed class HybridPageTests
     }
 
     [Fact]
+    public async Task The_samples_of_typed_groups_work_in_a_host()
+    {
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(["--urls=http://127.0.0.1:0"]);
+        using var origin = new RateService();
+        builder.Services.ConfigureHttpClientDefaults(http => http.ConfigurePrimaryHttpMessageHandler(() => origin));
+        builder.Services.AddHttpClient();
+        builder.AddPinyon().AddGroup(
+            "rates",
+            async (string currency, IHttpClientFactory clients, CancellationToken token) =>
+            {
+                string url = $"https://rates.example/{Uri.EscapeDataString(currency)}";
+                using HttpResponseMessage reply = await clients.CreateClient().GetAsync(url, token);
+                if (reply.StatusCode is HttpStatusCode.NotFound) return null;
+                return await reply.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<decimal?>(token);
+            },
+            group => group.TimeToLive = TimeSpan.FromMinutes(10));
+        builder.AddPinyon().AddGroup(
+            "tokens",
+            (Guid tenant, CancellationToken token) => Task.FromResult(new AccessToken("secret", ExpiresIn: 300)),
+            entryOptions: (tenant, issued) =>
+                new() { TimeToLive = TimeSpan.FromSeconds(issued.ExpiresIn), Tags = ["tokens"] });
+        await using WebApplication app = builder.Build();
+        app.MapGet("/rates/{currency}", (string currency, ITypedGroup<string, decimal?> rates) =>
+            rates.GetAsync(currency));
+        await app.StartAsync();
+        using var client = new HttpClient { BaseAddress = new Uri(app.Urls.Single()) };
+
+        var euro = new Uri("/rates/EUR", UriKind.Relative);
+        for (int i = 0; i < 3; i++) (await client.GetStringAsync(euro)).ShouldBe("1.10");
+        origin.Requests.ShouldBe(1);
+        (await app.Services.GetRequiredService<ITypedGroup<string, decimal?>>().GetAsync("XXX")).ShouldBeNull();
+        var tokens = app.Services.GetRequiredService<ITypedGroup<Guid, AccessToken>>();
+        (await tokens.GetAsync(Guid.Empty)).ShouldBe(new AccessToken("secret", 300));
+        (await tokens.Untyped.GetAsync($"{Guid.Empty}"))!.Value.TimeToLive!.Value.TotalSeconds.ShouldBeInRange(61, 300);
+    }
+
+    [Fact]
     public void Every_sample_of_HybridCache_and_of_typed_groups_is_in_this_test_file()
     {
         string text = Read("hybridcache") + Read("groups").Split("\n## Typed groups\n")[1].Split("\n## ")[0];
@@ -132,10 +172,27 @@ public sealed class HybridPageTests
 
     private sealed record User(string Name);
 
+    private sealed record AccessToken(string Text, int ExpiresIn);
+
+    /// <summary>Answers for the sample's web service, whose host does not exist.</summary>
+    private sealed class RateService : HttpMessageHandler
+    {
+        public int Requests { get; private set; }
+
+        protected override Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            Requests++;
+            return Task.FromResult(request.RequestUri!.AbsolutePath is "/EUR"
+                ? new HttpResponseMessage { Content = JsonContent.Create(1.10m) }
+                : new HttpResponseMessage(HttpStatusCode.NotFound));
+        }
+    }
+
     private sealed class UserLoader : ITypedLoader<User>
     {
         public ValueTask<User?> LoadAsync(string key, CancellationToken cancellationToken) => new(new User(key));
 
-        public IReadOnlyList<string> GetTags(string key, User value) => [$"name:{value.Name}"]; // Optional.
+        public IReadOnlyList<string> GetTags(string key, User value) => [$"name:{value.Name}"];
     }
 }

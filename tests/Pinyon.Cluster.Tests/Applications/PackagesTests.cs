@@ -41,6 +41,33 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     }
 
     [Fact]
+    public async Task Two_instances_of_the_group_example_in_the_README_share_one_load()
+    {
+        string[] ports = [$":{Ports.Next()}", $":{Ports.Next()}"];
+        string program = NewApplication.BlocksOf("../README.md", "csharp").Single(block => block.Contains("AddGroup"));
+        await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), program, Token);
+        List<RunningProcess> instances = [];
+        foreach (string terminal in NewApplication.BlocksOf("start/dotnet.md", "sh")[1].Split('\n'))
+        {
+            // The instances of this class's other tests run in the same folder, and must not join these.
+            string command = terminal.Replace(":5001", ports[0]).Replace(":5002", ports[1]);
+            instances.Add(application.Start($"Pinyon__ClusterName=readme {command}"));
+            await instances[^1].LineAsync("Application started", Token);
+        }
+
+        await instances[0].LineAsync("Finished migrating to", Token);
+
+        foreach (string port in ports)
+        {
+            (await application.RunAsync($"curl -s 127.0.0.1{port}/Tom")).Trim().ShouldBe("630");
+            (await application.RunAsync($"curl -si 127.0.0.1{port}/Ann")).ShouldStartWith("HTTP/1.1 404");
+        }
+
+        await Wait.UntilAsync(() => instances.Any(instance => instance.Output.Contains("Loading Ann")));
+        instances.Count(instance => instance.Output.Contains("Loading Tom")).ShouldBe(1);
+    }
+
+    [Fact]
     public async Task The_application_keeps_the_feeds_of_its_user() =>
         (await application.RunAsync("dotnet nuget list source")).ShouldContain("company [Enabled]");
 

@@ -19,12 +19,12 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    // A row or a page that one build has cached may be a miss for the other, but must be fresh. The other kinds have no
-    // copy in the database, so a miss fails their check.
+    // A row, page or item that one build has cached may be a miss for the other, but must be fresh. The other kinds
+    // have no copy in the database, so a miss fails their check.
     [Fact]
     public Task A_roll_to_the_working_tree_and_back_fails_no_request_and_serves_nothing_stale()
     {
-        string[] routes = ["rows", "pages", "objects", "bytes", "sessions"];
+        string[] routes = ["rows", "pages", "items", "objects", "bytes", "sessions"];
         return new RollingUpgrade<Instance>(_instances, [.. routes.Select(CreateKind)])
             .RunAsync([previous.Build, Build.WorkingTree, previous.Build], afterRestart: ShouldAllCacheAsync);
     }
@@ -55,6 +55,25 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
             (await SendAsync(old, $"GET /texts/{key}", key)).Text.ShouldBe(atOld);
             (await SendAsync(current, $"GET /texts/{key}", key)).Text.ShouldBe(atCurrent);
         }
+    }
+
+    [Fact]
+    public async Task A_row_that_the_previous_release_has_loaded_for_good_expires_after_the_upgrade()
+    {
+        Instance old = _instances[0];
+        Instance current = _instances[1];
+        await old.StartAsync(previous.Build);
+        await SendAsync(old, "PUT /items/row/1", "row");
+        (await SendAsync(old, "GET /items/row", "row")).Text.ShouldBe("1");
+        await RunSqlAsync("""UPDATE "Items" SET "Number" = 2""");
+
+        await current.StartAsync(Build.WorkingTree);
+        await Task.WhenAll(old.SeesAsync(2), current.SeesAsync(2));
+        await old.StopAsync();
+
+        await Wait.UntilAsync(async () => (await SendAsync(current, "GET /items/row", "row")).Text == "2");
+        await SendAsync(current, "PUT /rows/row/3", "row");
+        (await SendAsync(current, "GET /items/row", "row")).Text.ShouldBe("3");
     }
 
     [Theory]

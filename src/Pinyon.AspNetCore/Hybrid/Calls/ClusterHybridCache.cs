@@ -8,7 +8,6 @@ using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
-using Pinyon.Invalidation;
 using Pinyon.Requests;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
@@ -20,15 +19,9 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// </summary>
 internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 {
-    private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(10);
-
     private readonly CancellationTokenSource _disposed = new();
     private readonly L1Cache _l1;
-    private readonly CoarseClock _clock;
-
-    /// <summary>The clock by which entries expire, or null if <see cref="_clock"/> also approximates it.</summary>
-    private readonly MonotonicTime? _entryTime;
-
+    private readonly L1Sweeper _sweeper;
     private readonly HybridCallFactory _callFactory;
     private readonly HybridEventReporter _events;
     private readonly HybridCacheComponents _components;
@@ -36,7 +29,6 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private readonly HybridCacheReader _reader;
     private readonly HybridCacheWriter _writer;
     private readonly EntryWatcher _watcher;
-    private readonly ITimer _sweepTimer;
 
     /// <summary>The output cache, if its pages inherit the tags of this cache's entries.</summary>
     private readonly DependentPages? _pages;
@@ -51,8 +43,6 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
             group.Api.Options.Name, l2.Counters, l2.Analyzer, options, meter, new NonThrowingLogger(logger), l2.Time);
         _l1 = new L1Cache(options, _events, l2.AllowsL1);
         _callFactory = new HybridCallFactory(options, _events);
-        _clock = new CoarseClock(l2.Time, l2.TimeProvider);
-        _entryTime = l2.EntryTime == l2.Time ? null : l2.EntryTime;
 
         var codecs = services.GetRequiredService<ValueCodecProvider>();
         var serializer = new PayloadSerializer(codecs, options.MaxPayloadBytes, options.CompressAboveBytes, _events)
@@ -82,9 +72,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _reader = new HybridCacheReader(_components, _auditor);
         _writer = new HybridCacheWriter(_components);
         _watcher = new EntryWatcher(_components, l2.AllowsL1 ? options.MaxLocalEntries : 0);
-        l2.Watermarks.Forgetting += OnForgettingWatermarks;
-        using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
-        _sweepTimer = _components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
+        _sweeper = new L1Sweeper(_l1, l2);
     }
 
     public CacheGroup Group => _components.Group;
@@ -181,7 +169,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         if (batch is not null) return batch.RunAsync(values, cancellationToken);
         if (values.Count == 0 || _auditor?.Selects(values.Count) is not true) return new(values);
 
-        string audited = values.Keys.ElementAt((int)(_clock.UpperBound % values.Count));
+        string audited = values.Keys.ElementAt((int)(_sweeper.Clock.UpperBound % values.Count));
         return _auditor.AuditBatchAsync(
             values, _callFactory.TryCreateCall(audited, options, tags: null)!, factory, cancellationToken);
     }
@@ -221,38 +209,23 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         if (_pages is not null || string.IsNullOrEmpty(tag)) return RemoveByTagAsync([tag], cancellationToken);
 
         ThrowIfDisposedOrCancelled(CancellationToken.None);
-        return RemoveOneAsync();
-
-        async ValueTask RemoveOneAsync()
-        {
-            CallerContext.LeaveInAsyncMethod();
-            if (!await TryRemoveAtOnceAsync([tag], cancellationToken)) await RemoveEntriesAsync(tag, cancellationToken);
-        }
+        return new(RemoveTagsAsync([tag], cancellationToken));
     }
 
     public override ValueTask RemoveByTagAsync(IEnumerable<string> tags, CancellationToken cancellationToken = default)
     {
         ThrowIfDisposedOrCancelled(CancellationToken.None);
         string[] names = [.. (tags ?? []).Where(tag => !string.IsNullOrEmpty(tag))];
-        return names.Length == 0 ? default : WaitAsync(RemoveAllAsync, cancellationToken);
-
-        async Task RemoveAllAsync()
-        {
-            if (await TryRemoveAtOnceAsync(names, CancellationToken.None)) return;
-
-            string[] pageTags = names.Contains(EntryTagValidator.WildcardTag) ? [PageTag, .. names] : names;
-            await IncludePagesAsync(RemoveEntriesAsync(names), pageTags);
-        }
+        return names.Length == 0
+            ? default
+            : WaitAsync(() => RemoveTagsAsync(names, CancellationToken.None), cancellationToken);
     }
 
-    /// <summary>Reports the events of a removal that has bypassed <see cref="RemoveEntriesAsync(string[])"/>.</summary>
+    /// <summary>Reports the events of tags that were removed from this cache.</summary>
     public void ReportRemoved(string[] tags)
     {
         foreach (string tag in tags) _events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
     }
-
-    /// <summary>Removes the entries that have any of some tags, but not the pages that were built from them.</summary>
-    public Task RemoveEntriesAsync(string[] tags) => BatchRemover.RemoveAsync(Group, tags, RemoveEntriesAsync);
 
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
         TryCreateCall(key, null, null, CancellationToken.None) is { } call
@@ -284,9 +257,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         // under which it was resolved.
         if (_disposed.IsCancellationRequested) return;
 
-        _sweepTimer.Dispose();
-        _components.Tiers.L2.Watermarks.Forgetting -= OnForgettingWatermarks;
-        _l1.Close();
+        _sweeper.Dispose();
         _disposed.Cancel();
     }
 
@@ -299,22 +270,20 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         TState state, Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory) =>
         (context, token) => factory(state, context, token);
 
-    private async Task<bool> TryRemoveAtOnceAsync(string[] tags, CancellationToken cancellationToken)
+    private async Task RemoveTagsAsync(string[] tags, CancellationToken cancellationToken)
     {
-        if (tags.Contains(EntryTagValidator.WildcardTag)) return false;
-
-        RemovalReplayer[] pages = _pages is null ? [] : [_pages.Group.Api.Removals];
-        string[] normalized = Array.ConvertAll(tags, KeyNormalizer.ToTag);
-        if (!await Group.Api.Removals.TryRemoveAtOnceAsync(normalized, pages, cancellationToken)) return false;
+        CallerContext.LeaveInAsyncMethod();
+        if (tags.Contains(EntryTagValidator.WildcardTag))
+        {
+            await IncludePagesAsync(Group.Api.Removals.ClearAsync(cancellationToken), [PageTag, .. tags]);
+        }
+        else
+        {
+            var remover = new TagRemover([Group], _pages is null ? [] : [_pages.Group]);
+            await remover.RemoveAsync(Array.ConvertAll(tags, KeyNormalizer.ToTag), cancellationToken);
+        }
 
         ReportRemoved(tags);
-        return true;
-    }
-
-    private ValueTask RemoveEntriesAsync(string tag, CancellationToken cancellationToken)
-    {
-        ThrowIfDisposedOrCancelled(CancellationToken.None);
-        return string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
     }
 
     private Task IncludePagesAsync(Task entries, string[] pageTags) =>
@@ -340,8 +309,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         value = default!;
         if (entry is not TypedL1Entry<T> typed || cancellationToken.IsCancellationRequested) return false;
         if (FactoryScope.Dependencies is not null) return false; // The slow path records the dependency.
-        long now = _clock.UpperBound;
-        if (!entry.IsHit(now, _entryTime?.Now ?? now) || !_callFactory.CanReadL1(entry.Key, options)) return false;
+        if (!_sweeper.IsHit(entry) || !_callFactory.CanReadL1(entry.Key, options)) return false;
         // For speed, count the hit before copying the value. Counting is an atomic increment, and after the copy it
         // would stall the CPU until the copy's memory writes have completed.
         _events.Report(HybridCacheEventKind.LocalHit, entry.Key, tags);
@@ -389,12 +357,4 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         ObjectDisposedException.ThrowIf(_disposed.IsCancellationRequested, typeof(HybridCache));
         cancellationToken.ThrowIfCancellationRequested();
     }
-
-    private void Sweep(TieredReader tiers)
-    {
-        _clock.Recalibrate();
-        _l1.Sweep(tiers.Now);
-    }
-
-    private void OnForgettingWatermarks(object? sender, EventArgs e) => _l1.Sweep(_components.Tiers.Now);
 }

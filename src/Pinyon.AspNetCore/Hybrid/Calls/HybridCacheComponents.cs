@@ -56,7 +56,7 @@ internal sealed record HybridCacheComponents(
         {
             outer.Add(new Dependency([DependentPages.GetCacheTag(Group)]));
         }
-        else if (!ReferenceEquals(outer.Cache, this))
+        else if (outer.Cache is HybridCacheComponents other && !ReferenceEquals(other, this))
         {
             // Two caches remove a tag at different times. In between, one could store a result of the other's entry.
             outer.Add(Dependency.Unshareable(

@@ -1,5 +1,4 @@
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.AspNetCore.Serialization;
 using Pinyon.Invalidation;
 using Pinyon.NearCaching;
 using Pinyon.Values;
@@ -90,17 +89,6 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         }
 
         components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
-    }
-
-    /// <summary>Invalidates all entries that have a tag, on all members.</summary>
-    /// <param name="tag">The tag, or <c>*</c> to invalidate the whole cache.</param>
-    /// <param name="cancellationToken">Cancels waiting for the members to acknowledge.</param>
-    public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken)
-    {
-        CallerContext.LeaveInAsyncMethod();
-        if (tag is EntryTagValidator.WildcardTag) await _removals.ClearAsync(cancellationToken);
-        else await _removals.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
-        components.Events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
     }
 
     public async ValueTask ExpireAllAsync(CancellationToken cancellationToken)

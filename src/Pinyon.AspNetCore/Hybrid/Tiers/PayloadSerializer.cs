@@ -216,16 +216,10 @@ internal sealed class PayloadSerializer(
         return copy;
     }
 
-    // Chooses the cheapest safe form of a value that was just deserialized. A caller may have that object afterwards.
     private L1Value<T> HoldDeserialized<T>(HybridCall call, ValueCodec<T> codec, T value, ReadOnlyMemory<byte> bytes)
     {
-        if (codec.IsImmutable(value)) return L1Value<T>.Share(value, bytes.Length);
-        return call.WritesL1
-            && codec.Copier is { } copier
-            && copier.TryCopyDeserialized(value, out T tree, out long size)
-            && CanHoldTree(call, size)
-                ? L1Value<T>.Copy(copier, tree, size)
-                : L1Value<T>.Deserialize(codec, bytes);
+        var held = L1Value<T>.OfDeserialized(codec, value, bytes, mayCopy: call.WritesL1);
+        return held.Copier is null || CanHoldTree(call, held.Size) ? held : L1Value<T>.Deserialize(codec, bytes);
     }
 
     private bool CanHoldTree(HybridCall call, long size) =>

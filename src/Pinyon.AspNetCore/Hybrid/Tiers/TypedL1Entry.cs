@@ -72,6 +72,15 @@ internal readonly record struct L1Value<T>(T Value, long Size)
         Serialized = IsPartOfLargerBuffer(bytes) ? bytes.ToArray() : bytes,
     };
 
+    /// <summary>Holds a value that was just deserialized, and that a caller may have, in its cheapest form.</summary>
+    public static L1Value<T> OfDeserialized(ValueCodec<T> codec, T value, ReadOnlyMemory<byte> bytes, bool mayCopy)
+    {
+        if (codec.IsImmutable(value)) return Share(value, bytes.Length);
+        return mayCopy && codec.Copier is { } copier && copier.TryCopyDeserialized(value, out T tree, out long size)
+            ? Copy(copier, tree, size)
+            : Deserialize(codec, bytes);
+    }
+
     /// <summary>
     /// Returns whether retaining <paramref name="bytes"/> would also retain memory that the entry's size does not
     /// count, such as the other values of a reply to a batch.

@@ -62,6 +62,12 @@ public sealed class GroupOptions
     }
 
     /// <summary>
+    /// Whether the loader's queries are ignored. The default is false: with <c>AddEntityFrameworkCore</c>, a commit
+    /// removes the values that were loaded from its rows, and those values live for at most <c>MaxStaleness</c>.
+    /// </summary>
+    public bool IgnoreDependencies { get; set; }
+
+    /// <summary>
     /// The time to live of entries that do not specify their own. The default is null: written entries stay until they
     /// are evicted, and loaded values live for one minute, unless <see cref="RefreshAfter"/> is set.
     /// <see cref="Timeout.InfiniteTimeSpan"/> removes that limit, which suits data that never changes.
@@ -282,6 +288,12 @@ public sealed class GroupOptions
 
     /// <summary>Whether the declaring member has a loader, so that this node may get one too.</summary>
     internal bool HasLoaderElsewhere { get; set; }
+
+    /// <summary>
+    /// Is called when the application begins a read that can return a loaded value. It may return a callback for the
+    /// result. Only a read of one whole entry calls that, and only if it succeeds.
+    /// </summary>
+    internal Func<Action<CacheEntry?>?>? BeginRead { get; set; }
 
     /// <summary>Whether callers compute missing values themselves, as those of <c>HybridCache</c> do.</summary>
     internal bool IsReloadedByCallers { get; set; }

@@ -62,6 +62,9 @@ internal sealed class NodeMeter : IDisposable
     /// </summary>
     public bool IsMeasuringPeerCalls => _peerCallDuration.Enabled || Activities.HasListeners();
 
+    /// <summary>Whether a listener is attached to the durations or traces of requests.</summary>
+    public bool IsMeasuringRequests => _requestDuration.Enabled || Activities.HasListeners();
+
     /// <summary>Whether the current request has an activity that its listener records.</summary>
     public static bool IsRequestRecorded =>
         Activities.HasListeners() && Activity.Current is { IsAllDataRequested: true, Source.Name: Name };
@@ -72,7 +75,7 @@ internal sealed class NodeMeter : IDisposable
     /// </returns>
     public RequestMeasurement? StartRequest(string operation, string group)
     {
-        if (!_requestDuration.Enabled && !Activities.HasListeners()) return null;
+        if (!IsMeasuringRequests) return null;
         Activity? activity = UntracedWork.IsCurrent ? null : Activities.StartActivity($"{operation} {group}");
         return StartMeasurement(_requestDuration, activity, operation, group);
     }
@@ -80,9 +83,7 @@ internal sealed class NodeMeter : IDisposable
     /// <inheritdoc cref="StartRequest(string, string)"/>
     public RequestMeasurement? StartRequest<T>(T operation, string group, string suffix = "")
         where T : struct, Enum =>
-        _requestDuration.Enabled || Activities.HasListeners()
-            ? StartRequest(SnakeCase<T>.Of(operation) + suffix, group)
-            : null;
+        IsMeasuringRequests ? StartRequest(SnakeCase<T>.Of(operation) + suffix, group) : null;
 
     /// <summary>Starts measuring and tracing an outgoing call to another member.</summary>
     /// <param name="operation">The requested operation.</param>

@@ -109,6 +109,9 @@ public sealed record LoadResult
 
     internal string Message { get; private init; } = "";
 
+    /// <summary>The exception that has caused a failure, or null.</summary>
+    internal Exception? Error { get; init; }
+
     /// <summary>
     /// Creates a successful result with a value of up to 64 MB. Do not modify <paramref name="bytes"/> afterwards.
     /// </summary>

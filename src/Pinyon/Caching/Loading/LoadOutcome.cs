@@ -44,8 +44,12 @@ internal sealed record LoadOutcome(
     /// <summary>Whether the value was already cached, and should be reloaded in the background.</summary>
     public bool IsRefreshDue { get; init; }
 
-    public static LoadOutcome FromFailure(LoadResult result) =>
-        result.Status is LoadStatus.Failed ? Failed(result.Message) : new LoadOutcome(result.Status);
+    /// <inheritdoc cref="LoadResult.Error"/>
+    public Exception? Error { get; init; }
+
+    public static LoadOutcome FromFailure(LoadResult result) => result.Status is LoadStatus.Failed
+        ? Failed(result.Message) with { Error = result.Error }
+        : new LoadOutcome(result.Status);
 
     // Creates a failed outcome. The message is truncated without splitting a surrogate pair, and invalid characters are
     // replaced when it is encoded as UTF-8.

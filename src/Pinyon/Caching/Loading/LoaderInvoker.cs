@@ -77,7 +77,6 @@ internal sealed class LoaderInvoker(
         IReadOnlyList<Flight> flights, LoadContext context, CancellationToken cancellationToken)
     {
         LoadResult[] results;
-        Exception? error = null;
         try
         {
             // Do not call the loader if the load was cancelled while it was waiting for a thread.
@@ -96,13 +95,16 @@ internal sealed class LoaderInvoker(
         }
         catch (Exception exception)
         {
-            error = exception;
-            results = FailAll(flights, ExceptionText.GetMessage(exception));
+            results = FailAll(flights, ExceptionText.GetMessage(exception), exception);
         }
 
         // Do not log the failure of a cancelled load, which is normally caused by the cancellation.
         LoadResult? failure = Array.Find(results, static result => result.Status is LoadStatus.Failed);
-        if (failure is not null && !cancellationToken.IsCancellationRequested) failures.Record(failure.Message, error);
+        if (failure is not null && !cancellationToken.IsCancellationRequested)
+        {
+            failures.Record(failure.Message, failure.Error);
+        }
+
         return results;
     }
 
@@ -135,9 +137,9 @@ internal sealed class LoaderInvoker(
     /// <summary>
     /// Returns one failed result with <paramref name="message"/> for each load in <paramref name="flights"/>.
     /// </summary>
-    public static LoadResult[] FailAll(IReadOnlyList<Flight> flights, string message)
+    public static LoadResult[] FailAll(IReadOnlyList<Flight> flights, string message, Exception? error = null)
     {
-        var failed = LoadResult.Failed(message);
+        LoadResult failed = LoadResult.Failed(message) with { Error = error };
         return [.. flights.Select(_ => failed)];
     }
 }

@@ -38,7 +38,7 @@ internal static class PeerResultMapper
         LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),
         LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed)
         {
-            Detail = new PeerError(Encoding.UTF8.GetString(outcome.Value.Span)),
+            Detail = new PeerError(Encoding.UTF8.GetString(outcome.Value.Span)) { Exception = outcome.Error },
         },
         LoadStatus.NotShared => new PeerResult(PeerStatus.NotShared),
         LoadStatus.TimedOut => new PeerResult(PeerStatus.TimedOut),

@@ -90,7 +90,8 @@ internal static class FailureMapper
             PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
             PeerStatus.NoSuchGroup => Fail(
                 CacheFailure.NoSuchGroup, "The key's owner cannot store this group. See the owner's log."),
-            PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, outcome.Result.ErrorMessage),
+            PeerStatus.LoadFailed => Fail(
+                CacheFailure.LoadFailed, outcome.Result.ErrorMessage, (outcome.Result.Detail as PeerError)?.Exception),
             PeerStatus.Busy => Fail(
                 CacheFailure.Busy,
                 "The key's owner is overloaded: too many loads or large values are in progress. Retry later, or give "
@@ -138,6 +139,6 @@ internal static class FailureMapper
         return wasRejected && item.Procedure is null;
     }
 
-    private static ItemOutcome Fail(CacheFailure failure, string message) =>
-        new(default, new CacheException(failure, message));
+    private static ItemOutcome Fail(CacheFailure failure, string message, Exception? cause = null) =>
+        new(default, new CacheException(failure, message, cause));
 }

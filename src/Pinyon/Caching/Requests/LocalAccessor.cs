@@ -123,17 +123,21 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <param name="timeToLive">The time to live in milliseconds, or 0 for the group's default.</param>
     /// <param name="outcome">The outcome of the write, which can be an error.</param>
     /// <returns>False if the write must be made asynchronously.</returns>
-    public bool TrySet(EntryKey key, ReadOnlySpan<byte> value, long timeToLive, out SetOutcome outcome)
-    {
-        var write = new KeyWrite(WithSlot(key), value, timeToLive);
-        bool isDone = TryWrite(ref write);
-        bool isRefused = isDone && write.Status is not PeerStatus.Stored;
-        outcome = new SetOutcome(write.Version, isRefused ? ToError(write) : null);
-        return isDone;
+    public bool TrySet(EntryKey key, ReadOnlySpan<byte> value, long timeToLive, out SetOutcome outcome) =>
+        TryStore(WithSlot(key), value, timeToLive, out outcome);
 
-        [MethodImpl(MethodImplOptions.NoInlining)]
-        static CacheException? ToError(in KeyWrite refused) =>
-            FailureMapper.ResolveStatus(new ItemOutcome(refused.Result)).Error;
+    /// <summary>Stores a caller's value if it has no metadata, and nothing has to be awaited or measured.</summary>
+    /// <returns>False if the write needs an item.</returns>
+    public bool TrySetPlain(in CacheKey key, in CacheValue value, out SetOutcome outcome)
+    {
+        outcome = default;
+        bool isPlain = value is { Flags: 0, ContentType: null, Tags: null, TimeToIdle: null, IsHot: false }
+            and { Type: EntryType.String, TimeToLive: null or { Ticks: > 0 } };
+        if (!isPlain || key.IsEmpty || node.Meter.IsMeasuringRequests) return false;
+
+        CacheKey slotted = key.WithSlot(group.SlotMapping);
+        return !group.Replicas.MustWait(slotted.Slot)
+            && TryStore(slotted, value.Bytes.Span, TimeMath.ToMilliseconds(value.TimeToLive), out outcome);
     }
 
     /// <summary>Applies a set, delete or update of a string, if nothing has to be awaited.</summary>
@@ -176,6 +180,19 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         bool isPlainWrite = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
         if (!isPlainWrite || item is not { Stream: null, Type: EntryType.String }) return false;
         return item.Tags.IsDefaultOrEmpty || group.Watermarks.Prepared.IsEmpty;
+    }
+
+    private bool TryStore(in KeySpan key, ReadOnlySpan<byte> value, long timeToLive, out SetOutcome outcome)
+    {
+        var write = new KeyWrite(key, value, timeToLive);
+        bool isDone = TryWrite(ref write);
+        bool isRefused = isDone && write.Status is not PeerStatus.Stored;
+        outcome = new SetOutcome(write.Version, isRefused ? ToError(write) : null);
+        return isDone;
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        static CacheException? ToError(in KeyWrite refused) =>
+            FailureMapper.ResolveStatus(new ItemOutcome(refused.Result)).Error;
     }
 
     private KeySpan WithSlot(EntryKey key) => new(key, GetSlot(key.Bytes));

@@ -13,6 +13,9 @@ internal sealed record PeerError(string Message) : PeerDetail
 
     public string Message { get; } = Message[..Math.Min(Message.Length, MaxMessageLength)];
 
+    /// <summary>The cause, if it was thrown in this process. It is not sent to other members.</summary>
+    public Exception? Exception { get; init; }
+
     public override long Bytes => Encoding.UTF8.GetByteCount(Message);
 }
 

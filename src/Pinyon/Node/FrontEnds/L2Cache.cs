@@ -99,8 +99,13 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         if (request.Batch is { } batch) return ReadInBatchAsync(batch, item, cancellationToken);
         return item.WantsLoadLease && cancellationToken.CanBeCanceled
             ? ReadOrLeaseAsync(item, cancellationToken)
-            : ReadOneAsync(item, cancellationToken);
+            : ReadOneAsync(request.Loads ? PeerOperation.Load : PeerOperation.Get, item, cancellationToken);
     }
+
+    /// <summary>Reads entries with one request to each owner, as with <see cref="L2Request.Loads"/>.</summary>
+    public ValueTask<(L2Result Result, CacheException? Error)[]> LoadManyAsync(
+        CacheKey[] keys, bool isForL1, CancellationToken cancellationToken) => ReadManyAsync(
+        PeerOperation.Load, Array.ConvertAll(keys, key => new PeerItem(key) { IsForL1 = isForL1 }), cancellationToken);
 
     /// <summary>Releases the <see cref="L2Result.LoadLease"/> of a reader that will not load the key.</summary>
     public void ReleaseLoadLease(in CacheKey key, ulong token)
@@ -111,7 +116,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     // Only the wait is cancelled, because a lease that nobody receives would delay the other callers until it expires.
     private async ValueTask<L2Result> ReadOrLeaseAsync(PeerItem item, CancellationToken cancellationToken)
     {
-        Task<L2Result> read = ReadOneAsync(item, CancellationToken.None).AsTask();
+        Task<L2Result> read = ReadOneAsync(PeerOperation.Get, item, CancellationToken.None).AsTask();
         try
         {
             return await read.WaitAsync(cancellationToken);
@@ -130,7 +135,8 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<L2Result> ReadOneAsync(PeerItem item, CancellationToken cancellationToken)
+    private async ValueTask<L2Result> ReadOneAsync(
+        PeerOperation operation, PeerItem item, CancellationToken cancellationToken)
     {
         // If this node owns the key and no write to it is in progress, the caller may cache the result without a read
         // lease from another member. Create the change token first, and check for writes second. A write that starts
@@ -139,11 +145,11 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         NearCacheCoordinator? nearCache = item.IsForL1 ? router.LocalGroup.NearCache : null;
         CacheKey key = item.Key.WithSlot(router.LocalGroup.SlotMapping);
         EntryChangeToken? changeToken = nearCache?.CreateChangeToken(key);
-        RoutedRequest call = router.CreateRequest(PeerOperation.Get, [item]);
+        RoutedRequest call = router.CreateRequest(operation, [item]);
         bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);
-        PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
+        PendingRemovals pending = GetPendingRemovals(operation);
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
         if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
@@ -157,12 +163,15 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     private async ValueTask<L2Result> ReadInBatchAsync(LoadBatchMember batch, PeerItem item, CancellationToken token)
     {
         (L2Result result, CacheException? error) =
-            await batch.SubmitAsync(LoadBatchStepKind.Preparation, ReadManyAsync, item, token);
+            await batch.SubmitAsync(LoadBatchStepKind.Preparation, GetManyAsync, item, token);
         return error is null ? result : throw error;
     }
 
+    private ValueTask<(L2Result Result, CacheException? Error)[]> GetManyAsync(
+        PeerItem[] items, CancellationToken token) => ReadManyAsync(PeerOperation.Get, items, token);
+
     private async ValueTask<(L2Result Result, CacheException? Error)[]> ReadManyAsync(
-        PeerItem[] items, CancellationToken cancellationToken)
+        PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
         // As in ReadOneAsync, create the change tokens before checking for writes.
         router.LocalGroup.Counters.Gets.Add(items.Length);
@@ -171,13 +180,13 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         EntryChangeToken?[] changeTokens =
             Array.ConvertAll(items, item => item.IsForL1 ? nearCache?.CreateChangeToken(item.Key) : null);
         var readLeases = new HeldReadLease?[items.Length];
-        RoutedRequest call = router.CreateRequest(PeerOperation.Get, items);
+        RoutedRequest call = router.CreateRequest(operation, items);
         call.ReadLeases = readLeases;
         bool[] isStableLocalKey = Array.ConvertAll(
             items, item => call.View.IsServing(item.Key.Slot) && nearCache?.IsWriteInProgress(item.Key) == false);
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);
-        PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
+        PendingRemovals pending = GetPendingRemovals(operation);
 
         ItemOutcome[] outcomes = await router.ExecuteBatchAsync(call, cancellationToken);
         var results = new (L2Result, CacheException?)[items.Length];
@@ -197,6 +206,9 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
 
         return results;
     }
+
+    private PendingRemovals GetPendingRemovals(PeerOperation operation) =>
+        operation is PeerOperation.Load ? PendingRemovals.None : router.LocalGroup.Invalidator.PendingRemovals;
 
     private static CacheException? FindPendingRemoval(
         PendingRemovals pending, in CacheKey key, in PeerResult result, EntryChangeToken? changeToken)
@@ -219,6 +231,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
                 ContentType = result.ContentType,
                 Version = result.Version,
                 TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
+                CacheStatus = result.CacheStatus,
             };
         return new L2Result(entry, result.Status is PeerStatus.Found, result.IsExpired, result.Bytes, changeToken)
         {
@@ -234,6 +247,12 @@ internal readonly record struct L2Request(CacheKey Key, bool IsForL1)
 {
     /// <summary>The version and flags of the entry that the caller already has, if any.</summary>
     public (ulong Version, uint Flags)? Copy { get; init; }
+
+    /// <summary>
+    /// Whether the group's loader runs for a missing key. The caller must then check for pending removals itself,
+    /// because the tags of a loaded value are not reported.
+    /// </summary>
+    public bool Loads { get; init; }
 
     /// <summary>Whether the caller has already looked the key up during the same call.</summary>
     public bool IsRepeated { get; init; }

@@ -12,7 +12,7 @@ public sealed class GroupConfigurationTests
             .ShouldBe(
             [
                 nameof(GroupOptions.Name), nameof(GroupOptions.Loader), nameof(GroupOptions.BatchLoader),
-                nameof(GroupOptions.OriginVersion),
+                nameof(GroupOptions.OriginVersion), nameof(GroupOptions.IgnoreDependencies),
             ]);
 
     [Fact]

@@ -3,7 +3,7 @@ using Pinyon.AspNetCore.Serialization;
 using Pinyon.AspNetCore.Tests.Testing;
 using Pinyon.Testing;
 
-namespace Pinyon.AspNetCore.Tests;
+namespace Pinyon.AspNetCore.Tests.Typed;
 
 public sealed class TypedGroupTests
 {

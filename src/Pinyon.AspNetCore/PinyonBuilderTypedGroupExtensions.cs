@@ -1,0 +1,345 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Pinyon.AspNetCore.Typed;
+
+namespace Pinyon;
+
+/// <summary>Extension methods for <see cref="PinyonBuilder"/> that add cache groups of objects.</summary>
+/// <remarks>
+/// Each group is registered as an <see cref="ITypedGroup{TKey, TValue}"/> with its name as the service key. A group can
+/// also be injected without a key, unless another one has the same types.
+/// </remarks>
+public static class PinyonBuilderTypedGroupExtensions
+{
+    /// <summary>
+    /// Adds a read-through cache group of objects, and registers an <see cref="ITypedGroup{TKey, TValue}"/> for it.
+    /// When a key is missing, the node that owns the key loads it once for all callers.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also its service key.</param>
+    /// <param name="loader">
+    /// Returns a key's value, or null if the origin has none. A value type must therefore be nullable. Between the key
+    /// and the token, the loader can take up to three services, which come from a new scope for each load. A key is a
+    /// string, an integer, an enum, a <see cref="Guid"/> or a <see cref="DateOnly"/>, or has a registered format.
+    /// </param>
+    /// <param name="configure">Modifies the group's options.</param>
+    /// <param name="entryOptions">Returns the lifetime and the tags of a result of the loader, even of null.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <example>
+    /// <code>
+    /// builder.AddPinyon().AddGroup("products", (int id, ShopContext db, CancellationToken token) =>
+    ///     db.Products.AsNoTracking().FirstOrDefaultAsync(product => product.Id == id, token));
+    /// </code>
+    /// </example>
+    [OverloadResolutionPriority(1)]
+    public static PinyonBuilder AddGroup<TKey, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, CancellationToken, Task<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, _, token) =>
+            new(loader(key, token)));
+    }
+
+    /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
+    /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
+    [OverloadResolutionPriority(1)]
+    public static PinyonBuilder AddGroup<TKey, T1, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, T1, CancellationToken, Task<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+            new(loader(key, Get<T1>(scope), token)));
+    }
+
+    /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
+    /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
+    [OverloadResolutionPriority(1)]
+    public static PinyonBuilder AddGroup<TKey, T1, T2, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, T1, T2, CancellationToken, Task<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+        where T2 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+            new(loader(key, Get<T1>(scope), Get<T2>(scope), token)));
+    }
+
+    /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
+    /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
+    [OverloadResolutionPriority(1)]
+    public static PinyonBuilder AddGroup<TKey, T1, T2, T3, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, T1, T2, T3, CancellationToken, Task<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+        where T2 : notnull
+        where T3 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+            new(loader(key, Get<T1>(scope), Get<T2>(scope), Get<T3>(scope), token)));
+    }
+
+    /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
+    /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
+    public static PinyonBuilder AddGroup<TKey, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, CancellationToken, ValueTask<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, _, token) =>
+            loader(key, token));
+    }
+
+    /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
+    /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
+    public static PinyonBuilder AddGroup<TKey, T1, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, T1, CancellationToken, ValueTask<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+            loader(key, Get<T1>(scope), token));
+    }
+
+    /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
+    /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
+    public static PinyonBuilder AddGroup<TKey, T1, T2, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, T1, T2, CancellationToken, ValueTask<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+        where T2 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+            loader(key, Get<T1>(scope), Get<T2>(scope), token));
+    }
+
+    /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
+    /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
+    public static PinyonBuilder AddGroup<TKey, T1, T2, T3, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<TKey, T1, T2, T3, CancellationToken, ValueTask<TValue>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+        where T2 : notnull
+        where T3 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+            loader(key, Get<T1>(scope), Get<T2>(scope), Get<T3>(scope), token));
+    }
+
+    /// <summary>
+    /// Adds a read-through cache group of objects, and registers an <see cref="ITypedGroup{TKey, TValue}"/> for it.
+    /// Each owner loads its missing keys of a <c>GetManyAsync</c> call together.
+    /// </summary>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also its service key.</param>
+    /// <param name="loader">
+    /// Returns the values of those keys that the origin has. A value type must be nullable. Between the keys and the
+    /// token, the loader can take up to three services, which come from a new scope for each load.
+    /// </param>
+    /// <param name="configure">Modifies the group's options.</param>
+    /// <param name="entryOptions">Returns the lifetime and the tags of a value in the loader's dictionary.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    public static PinyonBuilder AddBatchGroup<TKey, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<IReadOnlyList<TKey>, CancellationToken, Task<Dictionary<TKey, TValue>>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, _, token) =>
+            loader(keys, token));
+    }
+
+    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
+    public static PinyonBuilder AddBatchGroup<TKey, T1, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<IReadOnlyList<TKey>, T1, CancellationToken, Task<Dictionary<TKey, TValue>>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
+            loader(keys, Get<T1>(scope), token));
+    }
+
+    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
+    public static PinyonBuilder AddBatchGroup<TKey, T1, T2, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<IReadOnlyList<TKey>, T1, T2, CancellationToken, Task<Dictionary<TKey, TValue>>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+        where T2 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
+            loader(keys, Get<T1>(scope), Get<T2>(scope), token));
+    }
+
+    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
+    public static PinyonBuilder AddBatchGroup<TKey, T1, T2, T3, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Func<IReadOnlyList<TKey>, T1, T2, T3, CancellationToken, Task<Dictionary<TKey, TValue>>> loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull
+        where T1 : notnull
+        where T2 : notnull
+        where T3 : notnull
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
+            loader(keys, Get<T1>(scope), Get<T2>(scope), Get<T3>(scope), token));
+    }
+
+    /// <summary>
+    /// Adds a cache group of objects without a loader, and registers an <see cref="ITypedGroup{T}"/> for it.
+    /// </summary>
+    /// <typeparam name="T">The type of the cached objects.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also its service key.</param>
+    /// <param name="configure">Modifies the group's options.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    public static PinyonBuilder AddTypedGroup<T>(
+        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
+        where T : class =>
+        new TypedGroupRegistrar<string, T>(builder, name).Add(configure);
+
+    /// <summary>
+    /// Adds a read-through cache group of objects, and registers an <see cref="ITypedGroup{T}"/> for it. When a key is
+    /// missing, the node that owns the key loads it with a <typeparamref name="TLoader"/> service.
+    /// </summary>
+    /// <typeparam name="T">The type of the cached objects.</typeparam>
+    /// <typeparam name="TLoader">
+    /// The loader. It is registered as a scoped service unless it is already registered.
+    /// </typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also its service key.</param>
+    /// <param name="configure">Modifies the group's options.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    public static PinyonBuilder AddTypedGroup<
+        T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TLoader>(
+        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
+        where T : class
+        where TLoader : class, ITypedLoader<T>
+    {
+        var registrar = new TypedGroupRegistrar<string, T>(builder, name);
+        builder.Services.TryAddScoped<TLoader>();
+        return registrar.Add(LoadAsync, loadsBatches: false, configure);
+
+        static async ValueTask<LoadedObject<T>[]> LoadAsync(
+            string[] keys, IServiceProvider scope, CancellationToken cancellationToken)
+        {
+            TLoader loader = Get<TLoader>(scope);
+            T? value = await loader.LoadAsync(keys[0], cancellationToken);
+            return [new(value, new() { Tags = value is null ? null : loader.GetTags(keys[0], value) })];
+        }
+    }
+
+    /// <summary>Lets all typed groups of the application use a type as their key.</summary>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="format">Returns the text under which a key is stored. Different keys need different texts.</param>
+    /// <param name="parse">
+    /// Returns the key of a text. The text is not found if this throws, or if the key has another text.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    public static PinyonBuilder AddKeyFormat<TKey>(
+        this PinyonBuilder builder, Func<TKey, string> format, Func<string, TKey> parse)
+        where TKey : notnull
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentNullException.ThrowIfNull(format);
+        ArgumentNullException.ThrowIfNull(parse);
+        builder.Services.AddSingleton(new KeyFormat<TKey>(format, parse));
+        return builder;
+    }
+
+    private static T Get<T>(IServiceProvider scope)
+        where T : notnull => scope.GetRequiredService<T>();
+
+    private static PinyonBuilder AddSingle<TKey, TValue>(
+        PinyonBuilder builder,
+        string name,
+        Action<GroupOptions>? configure,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions,
+        Func<TKey, IServiceProvider, CancellationToken, ValueTask<TValue>> loader)
+        where TKey : notnull
+    {
+        return new TypedGroupRegistrar<TKey, TValue>(builder, name).Add(LoadAsync, loadsBatches: false, configure);
+
+        async ValueTask<LoadedObject<TValue>[]> LoadAsync(TKey[] keys, IServiceProvider scope, CancellationToken token)
+        {
+            TValue value = await loader(keys[0], scope, token);
+            return [new(value, entryOptions?.Invoke(keys[0], value) ?? default)];
+        }
+    }
+
+    private static PinyonBuilder AddBatch<TKey, TValue>(
+        PinyonBuilder builder,
+        string name,
+        Action<GroupOptions>? configure,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions,
+        Func<TKey[], IServiceProvider, CancellationToken, Task<Dictionary<TKey, TValue>>> loader)
+        where TKey : notnull
+    {
+        return new TypedGroupRegistrar<TKey, TValue>(builder, name).Add(LoadAsync, loadsBatches: true, configure);
+
+        async ValueTask<LoadedObject<TValue>[]> LoadAsync(TKey[] keys, IServiceProvider scope, CancellationToken token)
+        {
+            Dictionary<TKey, TValue> values = await loader(keys, scope, token);
+            return Array.ConvertAll(keys, key => values.TryGetValue(key, out TValue? value)
+                ? new LoadedObject<TValue>(value, entryOptions?.Invoke(key, value) ?? default)
+                : default);
+        }
+    }
+}

@@ -1,0 +1,124 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Hosting;
+using Pinyon.AspNetCore.Serialization;
+using Pinyon.Configuration;
+
+namespace Pinyon.AspNetCore.Typed;
+
+/// <summary>Registers the services of one typed group.</summary>
+internal sealed class TypedGroupRegistrar<TKey, TValue>
+    where TKey : notnull
+{
+    private readonly PinyonBuilder _builder;
+    private readonly string _name;
+    private readonly string _serviceKey;
+
+    public TypedGroupRegistrar(PinyonBuilder builder, string name)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        _builder = builder;
+        _name = name;
+        _serviceKey = builder.Key is null ? name : $"{builder.Key}/{name}";
+    }
+
+    private IServiceCollection Services => _builder.Services;
+
+    /// <summary>Registers the group without a loader.</summary>
+    public PinyonBuilder Add(Action<GroupOptions>? configure)
+    {
+        if (default(TValue) is not null)
+        {
+            throw new NotSupportedException(
+                $"The group '{_name}' returns null for a missing value, so its loader must return a nullable type: "
+                + $"{typeof(TValue).Name}? instead of {typeof(TValue).Name}.");
+        }
+
+        Services.AddMetrics().TryAddSingleton<ValueCodecProvider>();
+        Services.TryAddKeyedSingleton(_serviceKey, (services, _) => CreateReader(services));
+        Services.TryAddKeyedSingleton(_serviceKey, (services, _) => CreateGroup(services));
+        string[] keys = AddName();
+        AddInterface<ITypedGroup<TKey, TValue>>(keys);
+        if (typeof(TKey) == typeof(string)) AddInterface<ITypedGroup<TValue>>(keys);
+        return _builder.AddGroup(_name, configure);
+    }
+
+    /// <summary>Registers the group with a loader.</summary>
+    public PinyonBuilder Add(ObjectLoader<TKey, TValue> load, bool loadsBatches, Action<GroupOptions>? configure)
+    {
+        Services.AddKeyedSingleton(_serviceKey, (services, _) => new TypedLoader<TKey, TValue>(services, load));
+        _builder.Options.Configure<IServiceProvider>((options, services) =>
+        {
+            var loader = services.GetRequiredKeyedService<TypedLoader<TKey, TValue>>(_serviceKey);
+            GroupOptions group = options.GetOrAddGroup(_name);
+            group.Loader = loadsBatches ? null : loader.LoadAsync;
+            group.BatchLoader = loadsBatches ? loader.LoadManyAsync : null;
+        });
+        return Add(configure);
+    }
+
+    // Returns the service keys of all groups with these types.
+    private string[] AddName()
+    {
+        var own = new TypedGroupName(typeof(ITypedGroup<TKey, TValue>), _serviceKey);
+        if (!FindNames().Contains(own)) Services.AddSingleton(own);
+        return [.. FindNames().Where(name => name.Service == own.Service).Select(name => name.ServiceKey)];
+
+        IEnumerable<TypedGroupName> FindNames() => Services
+            .Where(static each => each.ServiceType == typeof(TypedGroupName))
+            .Select(static each => (TypedGroupName)each.ImplementationInstance!);
+    }
+
+    private void AddInterface<TService>(string[] keys)
+        where TService : class
+    {
+        Services.TryAddKeyedSingleton(_serviceKey, static (services, key) =>
+            (TService)(object)services.GetRequiredKeyedService<TypedGroup<TKey, TValue>>(key));
+        if (keys.Length == 1)
+        {
+            Services.TryAddSingleton(services => services.GetRequiredKeyedService<TService>(_serviceKey));
+            return;
+        }
+
+        // The service is transient, because some hosts resolve each singleton at startup.
+        Services.Replace(ServiceDescriptor.Transient<TService>(_ => throw new InvalidOperationException(
+            $"The groups '{string.Join("' and '", keys)}' all cache {typeof(TValue)} under keys of {typeof(TKey)}. "
+            + $"Inject one of them by its name, as with [FromKeyedServices(\"{keys[0]}\")].")));
+    }
+
+    private CacheGroup GetGroup(IServiceProvider services) => services.GetPinyonNode(_builder.Key).GetGroup(_name);
+
+    private TypedReader<TKey, TValue> CreateReader(IServiceProvider services)
+    {
+        CacheGroup group = GetGroup(services);
+        ValueCodec<TValue> codec = services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
+        long maxLocalBytes = MemoryPlan.Embedded.L1Bytes / services.GetServices<TypedGroupName>().Count();
+        return new TypedReader<TKey, TValue>(group, KeyFormat<TKey>.Get(services), codec, maxLocalBytes)
+        {
+            Loader = services.GetKeyedService<TypedLoader<TKey, TValue>>(_serviceKey),
+            Mismatches = new TypeMismatchReporter(
+                group.Api.Options.Name,
+                services.GetRequiredService<IMeterFactory>(),
+                services.GetRequiredService<ILoggerFactory>()),
+        };
+    }
+
+    private TypedGroup<TKey, TValue> CreateGroup(IServiceProvider services)
+    {
+        CacheGroup group = GetGroup(services);
+        var keyFormat = KeyFormat<TKey>.Get(services);
+        ValueCodec<TValue> codec = services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
+        var reader = services.GetRequiredKeyedService<TypedReader<TKey, TValue>>(_serviceKey);
+        return keyFormat is KeyFormat<string> textFormat && reader is TypedReader<string, TValue> textReader
+            ? (TypedGroup<TKey, TValue>)(object)new TypedGroup<TValue>(group, textFormat, codec, textReader)
+            : new TypedGroup<TKey, TValue>(group, keyFormat, codec, reader);
+    }
+}
+
+/// <summary>Records a typed group in the application's services.</summary>
+/// <param name="Service">The group's interface.</param>
+/// <param name="ServiceKey">The key under which the interface is registered.</param>
+internal sealed record TypedGroupName(Type Service, string ServiceKey);

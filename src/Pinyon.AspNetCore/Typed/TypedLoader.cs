@@ -1,0 +1,110 @@
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.AspNetCore.Serialization;
+
+namespace Pinyon.AspNetCore.Typed;
+
+/// <summary>Runs the application's loader of a typed group, each time in a new service scope.</summary>
+/// <param name="services">The application's services.</param>
+/// <param name="load">The application's loader.</param>
+internal sealed class TypedLoader<TKey, TValue>(IServiceProvider services, ObjectLoader<TKey, TValue> load)
+    where TKey : notnull
+{
+    private readonly KeyFormat<TKey> _keyFormat = KeyFormat<TKey>.Get(services);
+
+    // Resolved on first use, because it needs the node's options, of which this loader is a part.
+    private ValueCodec<TValue> Codec => field ??= services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
+
+    /// <summary>The group's <see cref="CacheLoader"/>.</summary>
+    public async ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken token) =>
+        (await LoadManyAsync([key], context, token))[0];
+
+    /// <summary>The group's <see cref="BatchCacheLoader"/>.</summary>
+    public async ValueTask<IReadOnlyList<LoadResult>> LoadManyAsync(
+        IReadOnlyList<CacheKey> keys, LoadContext context, CancellationToken cancellationToken)
+    {
+        LoadResult[] results = [.. keys.Select(static _ => LoadResult.NotFound)];
+        OrderedDictionary<int, TKey> valid = [];
+        for (int i = 0; i < keys.Count; i++)
+        {
+            if (_keyFormat.TryParse(keys[i].ToString(), out TKey? key)) valid.Add(i, key);
+        }
+
+        if (valid.Count == 0) return results;
+        try
+        {
+            LoadResult[] loaded = await RunAsync([.. valid.Values], Serialize, cancellationToken);
+            foreach ((int index, LoadResult result) in valid.Keys.Zip(loaded)) results[index] = result;
+        }
+        catch (Exception error)
+        {
+            foreach (int index in valid.Keys) results[index] = ToFailure(error);
+        }
+
+        return results;
+    }
+
+    /// <summary>Loads an object on this node, for a key of any owner.</summary>
+    /// <exception cref="CacheException">The loader has thrown.</exception>
+    public async ValueTask<LoadedObject<TValue>> LoadObjectAsync(TKey key, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await RunAsync([key], static loaded => loaded, cancellationToken))[0];
+        }
+        catch (Exception error) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new CacheException(CacheFailure.LoadFailed, ToFailure(error).Message, error);
+        }
+    }
+
+    private static LoadResult ToFailure(Exception error) =>
+        LoadResult.Failed($"{error.GetType()}: {ExceptionText.GetMessage(error)}") with { Error = error };
+
+    // Converts the objects before their scope ends, because a lazy sequence or a getter may need its services.
+    private async ValueTask<TResult[]> RunAsync<TResult>(
+        TKey[] keys, Converter<LoadedObject<TValue>, TResult> convert, CancellationToken cancellationToken)
+    {
+        await using AsyncServiceScope scope = services.CreateAsyncScope();
+        return Array.ConvertAll(
+            await load(keys, scope.ServiceProvider, cancellationToken),
+            loaded => convert(loaded.Value is { } value ? loaded with { Value = Codec.Materialize(value) } : loaded));
+    }
+
+    private LoadResult Serialize(LoadedObject<TValue> loaded) =>
+        (loaded.Value is { } value ? Serialize(value) : LoadResult.NotFound) with
+        {
+            IsCacheable = loaded.IsCacheable,
+            TimeToLive = loaded.IsCacheable ? loaded.Options.TimeToLive : null,
+            Tags = loaded.Options.Tags ?? [],
+        };
+
+    private LoadResult Serialize(TValue value)
+    {
+        ReadOnlyMemory<byte> bytes = Codec.ToBytes(value);
+        if (FactoryScope.Dependencies is { Cache: TrackedLoader } reads)
+        {
+            reads.Add(services.GetService<IValueInspector>()?.Inspect(value, reads) ?? Dependency.None);
+        }
+
+        return LoadResult.Found(bytes) with
+        {
+            Flags = Codec.Copy(value, bytes).Loss is null ? Codec.TypeId : TypeIdentifier.Unreadable,
+            ContentType = Codec.Shape.MediaType,
+        };
+    }
+}
+
+/// <summary>Returns one object for each key. It receives several keys only if the application loads batches.</summary>
+internal delegate ValueTask<LoadedObject<TValue>[]> ObjectLoader<TKey, TValue>(
+    TKey[] keys, IServiceProvider scope, CancellationToken cancellationToken);
+
+/// <summary>What a typed loader has returned for one key.</summary>
+/// <param name="Value">The object, or null if the origin has none.</param>
+/// <param name="Options">The lifetime and the tags that follow from the object.</param>
+internal readonly record struct LoadedObject<TValue>(TValue? Value, TypedEntryOptions Options)
+{
+    public bool IsCacheable => Options.TimeToLive is null or { Ticks: > 0 };
+}

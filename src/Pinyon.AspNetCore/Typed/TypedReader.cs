@@ -1,0 +1,233 @@
+using System.Runtime.CompilerServices;
+using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.Serialization;
+using Pinyon.FrontEnds;
+
+namespace Pinyon.AspNetCore.Typed;
+
+/// <summary>Reads the objects of a typed group from an in-process (L1) cache, or else from their owners.</summary>
+/// <remarks>
+/// As in <see cref="TieredReader"/>, an object is served only while its change token is valid. An owner grants no token
+/// with a value that it has just loaded, so an object enters L1 at its first hit.
+/// </remarks>
+internal sealed class TypedReader<TKey, TValue> : IDisposable
+    where TKey : notnull
+{
+    private static readonly PinyonEntryOptions EntryOptions = new();
+
+    private readonly CacheGroup _group;
+    private readonly L2Cache _l2;
+    private readonly L1Cache _l1;
+    private readonly L1Sweeper _sweeper;
+    private readonly KeyFormat<TKey> _keyFormat;
+    private readonly ValueCodec<TValue> _codec;
+
+    public TypedReader(CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, long maxLocalBytes)
+    {
+        _group = group;
+        _l2 = group.Api.L2;
+        _keyFormat = keyFormat;
+        _codec = codec;
+
+        // An audit samples the hits that reach the group.
+        _l1 = new L1Cache(_l2 is { AllowsL1: true, Auditor: null } ? int.MaxValue : 0, maxLocalBytes);
+        _sweeper = new L1Sweeper(_l1, _l2);
+    }
+
+    public required TypeMismatchReporter Mismatches { private get; init; }
+
+    /// <summary>The group's loader, or null if it has none.</summary>
+    public TypedLoader<TKey, TValue>? Loader { private get; init; }
+
+    /// <summary>Whether a commit has failed to remove its tags, so that owners may still have old entries.</summary>
+    private bool BypassesOwners => _group.Api.Removals.HasPending;
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public ValueTask<TValue?> GetAsync(TKey key, bool loads, CancellationToken cancellationToken)
+    {
+        // The slow path records the dependency of a factory.
+        bool mayHurry = !cancellationToken.IsCancellationRequested && FactoryScope.Dependencies is null;
+        return mayHurry && TryReadL1(key, out TValue? value, out _)
+            ? new(value)
+            : GetSlowAsync(key, loads, cancellationToken);
+    }
+
+    public async ValueTask<TypedGetResult<TKey, TValue>[]> GetManyAsync(
+        IReadOnlyList<TKey> keys, CancellationToken cancellationToken)
+    {
+        // 1. Serve the keys that are in L1.
+        cancellationToken.ThrowIfCancellationRequested();
+        var results = new TypedGetResult<TKey, TValue>[keys.Count];
+        List<(int Index, Read Read)> missing = [];
+        for (int i = 0; i < results.Length; i++)
+        {
+            LoadedValueRead? nested = LoadedValueRead.Begin(_group.Api.Options);
+            if (TryReadL1(keys[i], nested, out TValue? value)) results[i] = new() { Key = keys[i], Value = value };
+            else missing.Add((i, BeginRead(keys[i], loads: true, nested)));
+        }
+
+        if (missing.Count == 0) return results;
+
+        // 2. Ask each owner for its keys.
+        CacheKey[] requested = [.. missing.Select(static each => each.Read.Call.Key)];
+        (L2Result Result, CacheException? Error)[]? replies =
+            BypassesOwners ? null : await _l2.LoadManyAsync(requested, _l1.CanStore(0), cancellationToken);
+        foreach ((int position, (int index, Read read)) in missing.Index())
+        {
+            results[index] = new() { Key = read.Key, Error = replies?[position].Error };
+            if (results[index].Error is not null) continue;
+            try
+            {
+                TValue? value = await CompleteAsync(read, replies?[position].Result, cancellationToken);
+                results[index] = results[index] with { Value = value };
+            }
+            catch (CacheException error)
+            {
+                results[index] = results[index] with { Error = error };
+            }
+        }
+
+        return results;
+    }
+
+    public void Dispose() => _sweeper.Dispose();
+
+    // Returns false if an outage has blocked the conditional write, which must not fail a read.
+    private static async ValueTask<bool> TryUpdateAsync<TResult>(ValueTask<TResult> update)
+    {
+        try
+        {
+            await update;
+            return true;
+        }
+        catch (CacheException exception)
+            when (exception.Failure is CacheFailure.UpdateRefused or CacheFailure.OwnershipConflict)
+        {
+            return false;
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryReadL1(TKey key, out TValue? value, out L1Entry? entry)
+    {
+        value = default;
+        entry = _keyFormat.Find(_l1, key);
+        if (entry is not TypedL1Entry<TValue> typed || !_sweeper.IsHit(typed)) return false;
+
+        _l2.Analyzer.RecordL1Hit(typed.Key, _l2.Counters.L1Hits.Increment());
+        return typed.TryRead(out value);
+    }
+
+    private bool TryReadL1(TKey key, LoadedValueRead? nested, out TValue? value)
+    {
+        long now = nested is null ? 0 : _l2.EntryTime.Now;
+        if (!TryReadL1(key, out value, out L1Entry? entry)) return false;
+
+        nested?.Complete(entry!.ExpiresAt - now, entry.ChangeToken!.Tags, value);
+        return true;
+    }
+
+    private async ValueTask<TValue?> GetSlowAsync(TKey key, bool loads, CancellationToken cancellationToken)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        cancellationToken.ThrowIfCancellationRequested();
+        LoadedValueRead? nested = LoadedValueRead.Begin(_group.Api.Options);
+        if (FactoryScope.Dependencies is not null && TryReadL1(key, nested, out TValue? value)) return value;
+
+        Read read = BeginRead(key, loads, nested);
+        var request = new L2Request(read.Call.Key, IsForL1: _l1.CanStore(0)) { Loads = loads };
+        L2Result? reply = BypassesOwners ? null : await _l2.ReadAsync(request, cancellationToken);
+        return await CompleteAsync(read, reply, cancellationToken);
+    }
+
+    private Read BeginRead(TKey key, bool loads, LoadedValueRead? nested)
+    {
+        string text = _keyFormat.Format(key);
+        return new Read(key, new HybridCall(text, text, EntryOptions, Tags: null), loads, _l2.EntryTime.Now, nested);
+    }
+
+    /// <summary>Returns the object in an owner's reply, which is null if the owner was not asked.</summary>
+    private ValueTask<TValue?> CompleteAsync(in Read read, in L2Result? reply, CancellationToken cancellationToken)
+    {
+        _l1.Remove(_l1.Find(read.Call.KeyText));
+        if (reply is { Entry: null }) return default;
+        if (reply is { Entry: { } entry } found && CheckType(entry)) return new(Deserialize(read, found, entry));
+        return read.Loads && Loader is not null ? ReloadAsync(read, reply?.Entry, cancellationToken) : default;
+    }
+
+    private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
+    {
+        TValue value = _codec.Read(found.Bytes);
+        if (reply.ChangeToken is not { } token || !token.IsValid(_l2.Time.Now, _l2.EntryTime.Now))
+        {
+            read.Nested?.Complete(found, tags: null, value);
+            return value;
+        }
+
+        L1Value<TValue> held =
+            value is null ? default : L1Value<TValue>.OfDeserialized(_codec, value, found.Bytes, mayCopy: true);
+        long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);
+        var entry = new TypedL1Entry<TValue>(read.Call, null, held, token.Tags.Length, read.SentAt, timeToLive);
+        entry.Confirm(token, isExpired: false);
+        _l1.Put(entry);
+        read.Nested?.Complete(found, token.Tags, value);
+        return value;
+    }
+
+    /// <summary>Returns true if the entry has the group's type, and reports other types.</summary>
+    private bool CheckType(in CacheEntry entry)
+    {
+        if (entry.Flags is TypeIdentifier.Unreadable) return false;
+        if (entry.Flags < TypeIdentifier.MinId) return true;
+        if (_codec.CanRead(entry.Flags, entry.ContentType, entry.Bytes)) return true;
+        Mismatches.Report(typeof(TValue));
+        return false;
+    }
+
+    /// <summary>Loads an object whose entry cannot be used, or is unknown.</summary>
+    private async ValueTask<TValue?> ReloadAsync(Read read, CacheEntry? unusable, CancellationToken cancellationToken)
+    {
+        // 1. Remove an entry of another type, so that the key's owner loads the key once for all callers.
+        CacheKey key = read.Call.Key;
+        if (unusable is { Flags: not TypeIdentifier.Unreadable, Version: var version }
+            && await TryUpdateAsync(_group.RemoveAsync(key, version, cancellationToken)))
+        {
+            if (await _group.GetAsync(key, cancellationToken) is not { } reloaded) return default;
+            if (CheckType(reloaded)) return _codec.Read(reloaded.Bytes);
+            unusable = reloaded;
+        }
+
+        // 2. The owner loads another type, or objects without an equal copy, so load the object on this node.
+        LoadedObject<TValue> loaded = await Loader!.LoadObjectAsync(read.Key, cancellationToken);
+        if (loaded.Value is not { } original) return default;
+        TimeSpan? timeToLive = loaded.Options.TimeToLive ?? _group.Api.Options.LoadedTimeToLive;
+        ReadOnlyMemory<byte> bytes = _codec.ToBytes(original);
+        CheckedCopy<TValue> copy = _codec.Copy(original, bytes);
+        if (copy.Loss is { } loss)
+        {
+            Mismatches.ReportLoss(loss);
+            return copy.IsOriginalConsumed ? throw new NotSupportedException(loss) : original;
+        }
+
+        // 3. Store it, unless it may have tags. This write would not notice the removal of a tag during the load.
+        bool mayHaveTags = loaded.Options.Tags is [_, ..] || LoadedValueRead.IsTracked(_group.Api.Options);
+        if (unusable is { } old && loaded.IsCacheable && !mayHaveTags)
+        {
+            var value = new CacheValue(bytes, _codec.TypeId, timeToLive) { ContentType = _codec.Shape.MediaType };
+            var isUnchanged = WriteCondition.IfVersion(old.Version);
+            await TryUpdateAsync(_group.TrySetAsync(key, value, isUnchanged, cancellationToken));
+        }
+
+        return copy.IsOriginalConsumed ? copy.Value : original;
+    }
+
+    /// <summary>The read of one key that L1 could not serve.</summary>
+    /// <param name="Key">The caller's key.</param>
+    /// <param name="Call">The key as text and as bytes.</param>
+    /// <param name="Loads">Whether a missing key is loaded.</param>
+    /// <param name="SentAt">A time before the request to the owner, on the clock by which entries expire.</param>
+    /// <param name="Nested">The read as a dependency of the factory that has made it, or null.</param>
+    private readonly record struct Read(TKey Key, HybridCall Call, bool Loads, long SentAt, LoadedValueRead? Nested);
+}

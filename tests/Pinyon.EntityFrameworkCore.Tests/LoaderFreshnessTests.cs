@@ -1,0 +1,207 @@
+using System.Globalization;
+using System.Text;
+using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.Messages;
+using Pinyon.Operations;
+
+namespace Pinyon.EntityFrameworkCore.Tests;
+
+/// <summary>Tests that a group's loader is as fresh as a factory, and so is everything built from its values.</summary>
+public sealed class LoaderFreshnessTests
+{
+    private const int Missing = -1;
+
+    private readonly FakeTimeProvider _clock = new();
+    private Func<Task> _afterQuery = static () => Task.CompletedTask;
+    private int _loads;
+
+    public static TheoryData<string> Routes =>
+        ["typed", "batch", "bytes", "entry of typed", "entry of bytes", "loader of typed", "loader of entry"];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [MemberData(nameof(Routes))]
+    public async Task A_commit_is_visible_on_every_instance_when_it_returns(string route)
+    {
+        await using Shop shop = await StartAsync(instances: 2);
+        for (int cents = 1; cents <= 4; cents++)
+        {
+            await using (ShopContext db = shop.Open(cents % 2)) await SetPriceAsync(db, id: 1, cents);
+            int before = _loads;
+
+            for (int i = 0; i < 6; i++) (await ReadAsync(shop, route, id: 1, instance: i % 2)).ShouldBe(cents);
+
+            (_loads - before).ShouldBe(1);
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Routes))]
+    public async Task A_foreign_change_is_visible_within_the_bound(string route)
+    {
+        await using Shop shop = await StartAsync();
+        await ReadAsync(shop, route.Split(' ')[^1]);
+        await using (ShopContext db = shop.OpenUnobserved()) await SetPriceAsync(db, id: 1, cents: 7);
+        _clock.Advance(TimeSpan.FromSeconds(14));
+        for (int i = 0; i < 3; i++) (await ReadAsync(shop, route)).ShouldBe(0);
+
+        _clock.Advance(TimeSpan.FromSeconds(1));
+
+        (await ReadAsync(shop, route)).ShouldBe(7);
+    }
+
+    [Theory]
+    [MemberData(nameof(Routes))]
+    public async Task A_deleted_row_is_missing_until_it_is_inserted_again(string route)
+    {
+        await using Shop shop = await StartAsync();
+        await using ShopContext db = shop.Open();
+        Product product = await db.Products.SingleAsync(each => each.Id == 3, Token);
+        await ReadAsync(shop, route, id: 3);
+        db.Remove(product);
+        await db.SaveChangesAsync(Token);
+        (await ReadAsync(shop, route, id: 3)).ShouldBe(Missing);
+
+        db.Add(product);
+        await db.SaveChangesAsync(Token);
+
+        (await ReadAsync(shop, route, id: 3)).ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task A_commit_of_another_row_removes_nothing()
+    {
+        await using Shop shop = await StartAsync();
+        await ReadAsync(shop, "typed");
+
+        await using (ShopContext db = shop.Open()) await SetPriceAsync(db, id: 2, cents: 7);
+
+        (await ReadAsync(shop, "typed"), _loads).ShouldBe((0, 1));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task A_commit_beats_a_running_load(int writer)
+    {
+        await using Shop shop = await StartAsync(instances: 2);
+        TaskCompletionSource queried = new(), committed = new();
+        _afterQuery = () => queried.TrySetResult() ? committed.Task : Task.CompletedTask;
+        Task<int> early = ReadAsync(shop, "typed");
+        await queried.Task;
+
+        await using (ShopContext db = shop.Open(writer)) await SetPriceAsync(db, id: 1, cents: 7);
+        Task<int> late = ReadAsync(shop, "typed", instance: 1);
+        committed.SetResult();
+
+        await early;
+        (await late, await ReadAsync(shop, "typed")).ShouldBe((7, 7));
+    }
+
+    [Fact]
+    public async Task A_group_can_opt_out()
+    {
+        await using Shop shop = await StartAsync(instances: 1, group => group.IgnoreDependencies = true);
+        await ReadAsync(shop, "typed");
+
+        await using (ShopContext db = shop.Open()) await SetPriceAsync(db, id: 1, cents: 7);
+        _clock.Advance(TimeSpan.FromSeconds(30));
+
+        (await ReadAsync(shop, "typed")).ShouldBe(0);
+    }
+
+    [Theory]
+    [InlineData(true, 0)]
+    [InlineData(false, 7)]
+    public async Task An_endless_entry_expires_if_it_migrates_from_the_previous_release(bool isPrevious, int cents)
+    {
+        await using Shop shop = await StartAsync();
+        CacheGroup group = shop.Get<PinyonNode>().GetGroup("bytes");
+        ulong version = group.Api.L2.NextVersion();
+        var item = new PeerItem("1") { Value = "7"u8.ToArray(), State = new(version) { IsForOwner = true } };
+        var header = new PeerHeader(group.Router.View.RingChecksum, version, false, ulong.MaxValue) { Sender = "old" };
+        var request = new PeerRequest(PeerOperation.Replicate, "bytes", header, [item])
+        {
+            IsFromPreviousRelease = isPrevious,
+        };
+        await group.Router.LocalGroup.Executor.ExecuteAsync(request, default(Caller), Token);
+        (await ReadAsync(shop, "bytes")).ShouldBe(7);
+
+        _clock.Advance(TimeSpan.FromSeconds(15));
+
+        (await ReadAsync(shop, "bytes")).ShouldBe(cents);
+    }
+
+    private static async Task SetPriceAsync(ShopContext db, int id, int cents)
+    {
+        (await db.Products.SingleAsync(each => each.Id == id, Token)).Cents = cents;
+        await db.SaveChangesAsync(Token);
+    }
+
+    private async Task<int> ReadAsync(Shop shop, string route, int id = 1, int instance = 0)
+    {
+        IServiceProvider services = shop.Instances[instance].Services;
+        return route.Split(' ') switch
+        {
+            ["bytes"] => await services.GetRequiredKeyedService<ICacheGroup>(route).GetAsync($"{id}", Token) is { } row
+                ? int.Parse(row.Bytes.Span, CultureInfo.InvariantCulture)
+                : Missing,
+            ["entry"] => await ReadEntryAsync(services, id) ?? Missing,
+            ["entry", _, var inner] => await services.GetRequiredService<HybridCache>().GetOrCreateAsync(
+                $"outer:{id}", async _ => await ReadAsync(shop, inner, id, instance), cancellationToken: Token),
+            _ => await GetGroup(services, route).GetAsync(id, Token) ?? Missing,
+        };
+    }
+
+    private static ITypedGroup<int, int?> GetGroup(IServiceProvider services, string name) =>
+        services.GetRequiredKeyedService<ITypedGroup<int, int?>>(name);
+
+    private ValueTask<int?> ReadEntryAsync(IServiceProvider services, int id) => services
+        .GetRequiredService<HybridCache>()
+        .GetOrCreateAsync($"{id}", async token => await QueryAsync(id, services, token));
+
+    private async Task<int?> QueryAsync(int id, IServiceProvider services, CancellationToken token)
+    {
+        Interlocked.Increment(ref _loads);
+        await using ShopContext db =
+            await services.GetRequiredService<IDbContextFactory<ShopContext>>().CreateDbContextAsync(token);
+        Product? product = await db.Products.AsNoTracking().FirstOrDefaultAsync(each => each.Id == id, token);
+        await _afterQuery();
+        return product?.Cents;
+    }
+
+    private async Task<Shop> StartAsync(int instances = 1, Action<GroupOptions>? configure = null)
+    {
+        Shop shop = await Shop.StartAsync(connection: null, instances, pinyon =>
+        {
+            pinyon.Services.AddSingleton<TimeProvider>(_clock).AddSingleton(this);
+            pinyon.AddGroup<int, IServiceProvider, int?>("typed", QueryAsync, configure)
+                .AddGroup<ByteLoader>("bytes", group => group.TimeToLive = Timeout.InfiniteTimeSpan)
+                .AddGroup("loader of typed", (int id, IServiceProvider services, CancellationToken token) =>
+                    GetGroup(services, "typed").GetAsync(id, token))
+                .AddGroup("loader of entry", (int id, IServiceProvider services, CancellationToken _) =>
+                    ReadEntryAsync(services, id))
+                .AddBatchGroup("batch", (IReadOnlyList<int> ids, ShopContext db, CancellationToken token) =>
+                {
+                    Interlocked.Increment(ref _loads);
+                    return db.Products.Where(each => ids.Contains(each.Id))
+                        .ToDictionaryAsync(each => each.Id, each => (int?)each.Cents, token);
+                });
+        });
+        await shop.WaitForSlotsAsync();
+        return shop;
+    }
+
+    private sealed class ByteLoader(LoaderFreshnessTests test, IServiceProvider services) : IGroupLoader
+    {
+        public async ValueTask<LoadResult> LoadAsync(
+            CacheKey key, LoadContext context, CancellationToken cancellationToken)
+        {
+            int id = int.Parse(key.Bytes.Span, CultureInfo.InvariantCulture);
+            return await test.QueryAsync(id, services, cancellationToken) is { } cents
+                ? LoadResult.Found(Encoding.UTF8.GetBytes($"{cents}"))
+                : LoadResult.NotFound;
+        }
+    }
+}
