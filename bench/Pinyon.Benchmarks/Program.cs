@@ -17,6 +17,15 @@ switch (args)
         await EmbeddedApplication.RunAsync(settings);
         return 0;
 #if !BASELINE
+    case ["groups", var name, .. var members]:
+        await GroupWorkloads.ServeAsync(name, members);
+        return 0;
+    case ["memorycache"]:
+        await Worker.ServeAsync(workload => Task.FromResult(GroupWorkloads.CreateForMemoryCache(workload)));
+        return 0;
+    case ["bitfaster"]:
+        await Worker.ServeAsync(workload => Task.FromResult(GroupWorkloads.CreateForBitFaster(workload)));
+        return 0;
     case ["efcore", var tracksDependencies, .. var postgres]:
         await EntityFrameworkWorkloads.ServeAsync(bool.Parse(tracksDependencies), postgres.SingleOrDefault());
         return 0;

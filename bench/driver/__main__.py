@@ -72,6 +72,7 @@ SECTIONS = {
     "outages": (outages.measure, ["redis-server"]),
     "quiet": (quiet.measure, ["redis-server", "unshare", "ip"]),
     "local": (speed.measure_local, ["go"]),
+    "groups": (speed.measure_groups, ["go"]),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
     "join": (join.measure, []),

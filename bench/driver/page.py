@@ -667,6 +667,17 @@ def render_local(page, data):
                               for name in ("MemoryCache", "MemoryCache with a copy", "groupcache")])
 
 
+def render_groups(page, data):
+    page.prose("""
+        Callers use random keys of a group on one of two nodes. A typed hit returns an immutable object, and half of its
+        keys belong to the other node. The other calls use 100 bytes that the caller's node owns, without a replica.
+        Pinyon copies those bytes, whereas the other caches store and return references. BitFaster's cache is its
+        `ConcurrentLfu`. groupcache has neither integer keys nor a set.""")
+    for rival in ("MemoryCache", "BitFaster", "groupcache"):
+        page.comparisons("Time", [compare(case, subjects, "time", rivals=[rival])
+                                  for case, subjects in data.items() if rival in subjects])
+
+
 def gap_closed(ratios, lru, optimum):
     """Returns the share of LRU's avoidable misses that a policy avoids: the mean over the traces of their means."""
     means = []
@@ -816,6 +827,7 @@ SECTIONS = {
     "hot": ("A hot key", render_hot),
     "peers": ("Peer gets and groupcache", render_peers),
     "local": ("Local operations", render_local),
+    "groups": ("The calls of a group", render_groups),
     "shop": ("A shop on four caches", render_shop),
     "application": ("The operations of an application", render_application),
     "dependencies": ("Automatic invalidation", render_dependencies),

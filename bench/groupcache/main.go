@@ -2,7 +2,7 @@
 // Pinyon.Benchmarks/Worker.cs describes, and uses the same keys and value size.
 //
 // Usage: groupcache SELF OWNER, both as HOST:PORT. OWNER owns every key, so gets are local hits in the owner's
-// process and peer gets in any other process.
+// process and peer gets in any other process. A workload whose name ends in "-100" uses only 100 keys.
 package main
 
 import (
@@ -16,6 +16,7 @@ import (
 	"os"
 	"runtime"
 	"sort"
+	"strings"
 	"syscall"
 	"time"
 
@@ -43,7 +44,11 @@ func main() {
 			return
 		}
 		duration := time.Duration(seconds * float64(time.Second))
-		check(json.NewEncoder(os.Stdout).Encode(measure(group, keys, callers, batchSize, duration)))
+		used := keys
+		if strings.HasSuffix(workload, "-100") {
+			used = keys[:100]
+		}
+		check(json.NewEncoder(os.Stdout).Encode(measure(group, used, callers, batchSize, duration)))
 	}
 }
 
@@ -107,7 +112,7 @@ func runCaller(group *groupcache.Group, keys []string, batchSize int, end time.T
 	for now := time.Now(); now.Before(end); {
 		for i := 0; i < batchSize; i++ {
 			random = random*1664525 + 1013904223
-			check(group.Get(context.Background(), keys[uint64(random)*keyCount>>32], sink))
+			check(group.Get(context.Background(), keys[uint64(random)*uint64(len(keys))>>32], sink))
 		}
 		batchStart := now
 		now = time.Now()
