@@ -109,6 +109,11 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
     public ValueTask<bool> DeleteAsync(CacheKey key, ulong version, CancellationToken cancellationToken) =>
         group.RemoveAsync(key, version, cancellationToken);
 
+    /// <inheritdoc cref="CacheGroup.SoftPurgeAsync"/>
+    public ValueTask<bool> SoftPurgeAsync(
+        CacheKey key, WriteCondition condition, CancellationToken cancellationToken) =>
+        group.SoftPurgeAsync(key, condition, cancellationToken);
+
     /// <inheritdoc cref="CacheGroup.ChangeExpirationAsync"/>
     public ValueTask<SetResult> ChangeExpirationAsync(
         CacheKey key, ExpirationChange change, WriteCondition condition, CancellationToken cancellationToken) =>

@@ -10,13 +10,22 @@ internal sealed class DeleteCommand : KeyCommand
 {
     private readonly Option<ulong?> _ifVersion = IfVersion("Delete the entry only if it has this version.");
 
+    private readonly Option<bool> _soft =
+        Switch("--soft", "Only expire the entry, so that it is still served if its origin fails.");
+
     public DeleteCommand()
-        : base("delete", "Delete a key.") => Add(_ifVersion);
+        : base("delete", "Delete a key.")
+    {
+        Add(_ifVersion);
+        Add(_soft);
+    }
 
     protected override async Task<ExitCode> RunAsync(
         CommandContext context, byte[] key, CancellationToken cancellationToken)
     {
-        var request = new NodeRequest(HttpMethod.Delete, ApiPath.Key(context.Group, key))
+        bool isSoft = context.Arguments.GetValue(_soft);
+        string path = ApiPath.Key(context.Group, key);
+        var request = new NodeRequest(HttpMethod.Delete, isSoft ? path.With("soft", "true") : path)
         {
             IfVersion = context.Arguments.GetValue(_ifVersion)?.ToString(),
         };
@@ -43,7 +52,7 @@ internal sealed class DeleteCommand : KeyCommand
         }
 
         if (refusal is not null) throw refusal;
-        context.Terminal.Out.WriteLine("Deleted.");
+        context.Terminal.Out.WriteLine(isSoft ? "Expired." : "Deleted.");
         return ExitCode.Success;
     }
 }

@@ -89,6 +89,12 @@ internal sealed class CacheService(
         CacheKey key = ToKey(request.Key);
         if (request is { HasIfVersion: true, IfVersion: 0 }) throw ApiException.Invalid("No entry has version 0.");
 
+        if (request.Soft)
+        {
+            WriteCondition condition = request.HasIfVersion ? WriteCondition.IfVersion(request.IfVersion) : default;
+            return new() { Deleted = await served.SoftPurgeAsync(key, condition, context.CancellationToken) };
+        }
+
         bool isDeleted = request.HasIfVersion
             ? await served.DeleteAsync(key, request.IfVersion, context.CancellationToken)
             : await served.DeleteAsync(key, context.CancellationToken);

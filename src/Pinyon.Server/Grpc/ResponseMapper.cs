@@ -19,6 +19,7 @@ internal static class ResponseMapper
         Version = entry.Version,
         ContentType = ToContentType(entry.ContentType, entry.Flags),
         Ttl = ToDuration(entry.TimeToLive),
+        Status = ToStatus(entry.Status),
     };
 
     /// <summary>Returns the metadata of an entry, without its value.</summary>
@@ -28,6 +29,7 @@ internal static class ResponseMapper
         Version = entry.Version,
         ContentType = ToContentType(entry.ContentType, entry.Flags),
         Ttl = ToDuration(entry.TimeToLive),
+        Status = ToStatus(entry.Status),
     };
 
     public static ListEntriesResponse.Types.Item ToItem(ExportedEntry entry) => new()
@@ -95,6 +97,15 @@ internal static class ResponseMapper
         else member.Error = status.Error ?? "";
         return member;
     }
+
+    private static Entry.Types.Status ToStatus(CacheEntryStatus status) => status switch
+    {
+        CacheEntryStatus.Hit => Entry.Types.Status.Hit,
+        CacheEntryStatus.Loaded => Entry.Types.Status.Loaded,
+        CacheEntryStatus.Revalidated => Entry.Types.Status.Revalidated,
+        CacheEntryStatus.Stale => Entry.Types.Status.Stale,
+        _ => Entry.Types.Status.Uncacheable,
+    };
 
     /// <summary>Converts an expiration time. Limits it to 10,000 years, because clients reject a longer one.</summary>
     private static Duration? ToDuration(TimeSpan? time) =>

@@ -135,6 +135,16 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_soft_delete_expires_the_entry()
+    {
+        await _cli.RunAsync("set", "a", "1");
+
+        (await _cli.RunAsync("delete", "a", "--soft")).Output.ShouldBe("Expired.\n");
+
+        (await _cli.RunAsync("get", "a")).ShouldFail(ExitCode.NotFound, "'a'");
+    }
+
+    [Fact]
     public async Task A_failed_condition_changes_nothing_and_has_its_own_exit_code()
     {
         string version = $"{JsonNode.Parse((await _cli.RunAsync("set", "a", "1", "--json")).Output)!["version"]}";

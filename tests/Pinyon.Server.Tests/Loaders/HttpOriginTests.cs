@@ -121,7 +121,7 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
             context.Response.Headers.ETag = "\"1\"";
             return context.Response.WriteAsync(new string('x', length), context.RequestAborted);
         };
-        (await GetAsync(0)).Headers.Contains("Cache-Status").ShouldBeFalse();
+        (await GetAsync(0)).Headers.GetValues("Cache-Status").ShouldBe(["Pinyon; fwd=miss; stored"]);
         await PassAsync(150);
         web.Respond = context =>
         {

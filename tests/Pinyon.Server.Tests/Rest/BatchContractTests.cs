@@ -100,6 +100,7 @@ public sealed class BatchContractTests
     public void The_writer_writes_every_field_of_the_contract_as_the_serializer_would()
     {
         var entry = new CacheEntry { Bytes = new byte[60_001], Version = 9, TimeToLive = TimeSpan.FromSeconds(1) };
+        entry = entry with { IsStale = true };
         BatchGetResult[] gets = [new() { Key = "松\n", Entry = entry }, new() { Key = "b", Error = Failure }];
         BatchSetResult[] sets = [new() { Key = "a", Version = ulong.MaxValue }, new() { Key = "b", Error = Failure }];
         BatchRemoveResult[] deletes = [new() { Key = "a", IsRemoved = true }, new() { Key = "b", Error = Failure }];

@@ -56,6 +56,18 @@ public sealed class OriginChangeTests
         });
 
     [Fact]
+    public void Another_origins_entry_is_not_passed_on_to_a_member_that_would_serve_it() =>
+        ChangingCluster.Run("ab", CreateGroup("blue"), async cluster =>
+        {
+            await cluster.On('b').GetAsync(Key);
+            await RestartAsync(cluster, 'a', "ab", CreateGroup("green"));
+
+            await cluster['a'].LeaveAsync();
+
+            cluster.StoredAt('b', Key).ShouldBeNull();
+        });
+
+    [Fact]
     public void Another_origins_not_found_is_a_miss() => ChangingCluster.Run("ab", CreateGroup("blue"), async cluster =>
     {
         _result = LoadResult.NotFound with { TimeToLive = TimeSpan.FromHours(1) };

@@ -99,6 +99,59 @@ public sealed class StaleValueTests
     });
 
     [Fact]
+    public void A_purged_value_does_not_return_with_an_owner_that_has_missed_the_purge() => Run(
+        async cluster =>
+        {
+            _result = _result with { TimeToLive = Timeout.InfiniteTimeSpan };
+            await ReadAsync(cluster);
+            await cluster.IsolateAsync('a', "bc");
+            await cluster.PassAsync(20_000);
+            await ReadAsync(cluster);
+
+            await cluster.On('c').SoftPurgeAsync(Key);
+            await cluster.PassAsync(61_000);
+            cluster.SetLinks("a", "bc", InProcessLinkState.Up);
+            await cluster.PassAsync(10_000);
+
+            foreach (char name in "abc") (await cluster.GetAsync(name, Key)).ShouldBeNull();
+        },
+        replicas: 0);
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_set_value_whose_expiration_is_postponed_is_not_reloaded_early(bool isForever) => Run(async cluster =>
+    {
+        await cluster.SetAsync('c', Key, "written");
+        var change = new ExpirationChange { TimeToLive = isForever ? ExpirationChange.Never : TimeSpan.FromMinutes(1) };
+        await cluster.On('c').ChangeExpirationAsync(Key, change);
+        _result = Down;
+
+        await cluster.PassAsync(2 * Lifetime);
+        (await ReadAsync(cluster)).ShouldBe("Hit written");
+        await cluster.PassAsync(60_000);
+
+        _loads.ShouldBe(0);
+        (await ReadAsync(cluster)).ShouldBe(isForever ? "Hit written" : "Stale written");
+    });
+
+    [Theory]
+    [InlineData(true, "Stale ")]
+    [InlineData(false, "LoadFailed")]
+    public void An_import_has_a_fallback_but_a_conditional_update_has_none(bool isImport, string expected) => Run(
+        async cluster =>
+        {
+            _result = Down;
+            if (!isImport) await cluster.SetAsync('c', Key, "first");
+
+            WriteCondition condition = isImport ? WriteCondition.IfAbsent : WriteCondition.IfPresent;
+            await cluster.On('c').TrySetAsync(Key, default, condition);
+
+            await cluster.PassAsync(Lifetime);
+            (await ReadAsync(cluster)).ShouldBe(expected);
+        });
+
+    [Fact]
     public void A_further_soft_purge_does_not_extend_the_fallback() => Run(async cluster =>
     {
         await ReadAsync(cluster);
@@ -264,10 +317,10 @@ public sealed class StaleValueTests
         }
     }
 
-    private void Run(Func<ChangingCluster, Task> test, double hotReads = 0)
+    private void Run(Func<ChangingCluster, Task> test, double hotReads = 0, int replicas = 1)
     {
         ChangingCluster? running = null;
-        GroupOptions group = ChangingCluster.Group(replicas: 1, hotReads);
+        GroupOptions group = ChangingCluster.Group(replicas, hotReads);
         group.TimeToLive = TimeSpan.FromMilliseconds(Lifetime);
         group.StaleIfError = TimeSpan.FromMinutes(1);
         group.JitterRatio = 0;

@@ -39,7 +39,7 @@ internal sealed class ValueResponder(
         }
 
         await using Stream? stream = entry.Stream;
-        WriteCacheHeaders(context.Response, entry.CacheStatus);
+        WriteCacheHeaders(context.Response, entry.CacheStatus, group.Options.HasLoader);
         await SendAsync(context, entry, buffer);
     }
 
@@ -50,14 +50,24 @@ internal sealed class ValueResponder(
         await SendAsync(context, new CacheEntry { Bytes = value }, buffer);
     }
 
-    /// <summary>Marks a stale value as RFC 9211 describes, and forbids other caches to store a private value.</summary>
-    public static void WriteCacheHeaders(HttpResponse response, CacheStatus status)
+    /// <summary>Says how a read was answered (RFC 9211), and forbids other caches to store a private value.</summary>
+    /// <param name="response">The response.</param>
+    /// <param name="status">The status of the value.</param>
+    /// <param name="hasLoader">Whether the group loads. Otherwise a hit is not worth a header.</param>
+    public static void WriteCacheHeaders(HttpResponse response, CacheStatus status, bool hasLoader)
     {
+        if (status.Kind is CacheStatusKind.Fresh && !hasLoader) return;
         if (status.Kind is CacheStatusKind.Private) response.Headers.CacheControl = "private, no-store";
-        if (!status.IsStale) return;
-
-        string handling = status.Kind is CacheStatusKind.Stale ? "hit" : "fwd=stale";
-        response.Headers["Cache-Status"] = $"Pinyon; {handling}; ttl=-{status.StaleSeconds}; detail=stale-if-error";
+        response.Headers["Cache-Status"] = status.Kind switch
+        {
+            CacheStatusKind.Fresh => "Pinyon; hit",
+            CacheStatusKind.Loaded => "Pinyon; fwd=miss; stored",
+            CacheStatusKind.Revalidated => "Pinyon; fwd=stale; fwd-status=304",
+            CacheStatusKind.Uncacheable or CacheStatusKind.Private => "Pinyon; fwd=miss; stored=?0",
+            CacheStatusKind.Stale => $"Pinyon; hit; ttl=-{status.StaleSeconds}; detail=stale-if-error",
+            CacheStatusKind.StaleAfterLoad => $"Pinyon; fwd=stale; ttl=-{status.StaleSeconds}; detail=stale-if-error",
+            _ => $"Pinyon; hit; ttl=-{status.StaleSeconds}; detail=stale-while-revalidate",
+        };
     }
 
     private Task SendAsync(HttpContext context, in CacheEntry entry, ValueBuffer buffer)

@@ -27,6 +27,9 @@ internal sealed record BatchGetOutcome : KeyedItem
     [Description("The remaining time to live in milliseconds. Absent if the entry does not expire.")]
     public long? TtlMs { get; init; }
 
+    [Description("loaded, revalidated, stale or uncacheable. Absent for a hit.")]
+    public string? Status { get; init; }
+
     [Description("The reason why the operation failed for this key.")]
     public ItemError? Error { get; init; }
 }

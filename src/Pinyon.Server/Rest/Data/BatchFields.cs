@@ -30,6 +30,7 @@ internal static class BatchFields
     public static readonly JsonEncodedText Stored = Encode(nameof(BatchSetOutcome.Stored));
     public static readonly JsonEncodedText Deleted = Encode(nameof(BatchDeleteOutcome.Deleted));
     public static readonly JsonEncodedText Version = Encode(nameof(BatchGetOutcome.Version));
+    public static readonly JsonEncodedText Status = Encode(nameof(BatchGetOutcome.Status));
     public static readonly JsonEncodedText Error = Encode(nameof(BatchGetOutcome.Error));
 
     private static JsonEncodedText Encode(string property) =>

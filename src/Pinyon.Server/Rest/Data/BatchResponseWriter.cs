@@ -100,6 +100,8 @@ internal sealed partial class BatchResponseWriter(Utf8JsonWriter json, List<bool
         json.WriteString(BatchFields.ContentType, ServedGroup.GetContentType(entry.ContentType, entry.Flags));
         WriteVersion(entry.Version);
         if (JsonFields.Milliseconds(entry.TimeToLive) is { } ttl) json.WriteNumber(BatchFields.TtlMs, ttl);
+        if (entry.Status is CacheEntryStatus.Hit) return;
+        json.WriteString(BatchFields.Status, SnakeCase<CacheEntryStatus>.Of(entry.Status));
     }
 
     /// <inheritdoc cref="JsonFields.Version"/>

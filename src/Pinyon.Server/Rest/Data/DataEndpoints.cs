@@ -41,7 +41,7 @@ internal sealed class DataEndpoints(
             [
                 new(200, "The value, with its stored content type.", typeof(Stream))
                 {
-                    Headers = [ETag, RemainingTime, Staleness, ExportedType],
+                    Headers = [ETag, RemainingTime, ReadStatus, ExportedType],
                 },
                 new(206, "A range of the value.", typeof(Stream)) { Headers = [ETag, RemainingTime, ContentRange] },
                 NotModified,
@@ -77,9 +77,9 @@ internal sealed class DataEndpoints(
         },
         new("Delete", "DELETE", Key, Write, KeyWriteHandler.DeleteAsync)
         {
-            Summary = "Removes an entry.",
+            Summary = "Removes an entry, or purges it softly.",
             IsBrief = true,
-            Parameters = [RestKey.Encoding, IfMatch, IfNoneMatch],
+            Parameters = [Soft, RestKey.Encoding, IfMatch, IfNoneMatch],
             Responses = [new(204, "The entry is removed.")],
             Errors = [ApiError.KeyNotFound, ApiError.ConditionFailed, ApiError.OutcomeUnknown],
             ServesClientGroups = true,

@@ -43,6 +43,9 @@ internal static class DataParameters
     public static readonly RestParameter Collections = new(
         "collections", typeof(bool), "If true, Redis collections are returned too, as item sequences.");
 
+    public static readonly RestParameter Soft = new(
+        "soft", typeof(bool), "If true, the value expires instead, and is still served if reloading it fails.");
+
     public static readonly RestParameter Amount =
         new("by", typeof(long), "The amount to add, which may be negative. Defaults to 1.");
 
@@ -76,13 +79,13 @@ internal static class DataParameters
         RestParameter.Header(RestHeaders.Lease, "The token of a load lease.");
 
     public static readonly RestParameter ETag =
-        RestParameter.Header(HeaderNames.ETag, "The entry's version in double quotes.");
+        RestParameter.Header(HeaderNames.ETag, "The entry's version in double quotes. A revalidation keeps it.");
 
     public static readonly RestParameter RemainingTime = RestParameter.Header(
         RestHeaders.TimeToLive, "The remaining time to live in milliseconds. Absent if the entry does not expire.");
 
-    public static readonly RestParameter Staleness = RestParameter.Header(
-        "Cache-Status", "Present if the value has expired and is served because its origin fails (RFC 9211).");
+    public static readonly RestParameter ReadStatus = RestParameter.Header(
+        "Cache-Status", "If the group has an origin: whether the value was a hit, loaded, or stale (RFC 9211).");
 
     public static readonly RestParameter ExportedType = RestParameter.Header(
         RestHeaders.Type, "hash, set, zset or list, if the body is the item sequence of a collection.");

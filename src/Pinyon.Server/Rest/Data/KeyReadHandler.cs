@@ -77,7 +77,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         }
 
         await using Stream? stream = entry.Stream;
-        WriteVersionHeaders(context.Response, entry.Version, entry.TimeToLive, entry.CacheStatus);
+        WriteVersionHeaders(context.Response, group, entry.ETagVersion, entry.TimeToLive, entry.CacheStatus);
         WriteContentHeaders(context, entry.ContentType, entry.Flags);
         await streaming.SendAsync(context, entry, buffer, ValueFraming.None);
     }
@@ -104,7 +104,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
             if (leaseDuration is not null) throw ApiException.Invalid("collections cannot be combined with lease.");
             await using CacheEntryStream? any =
                 await request.ServedGroup.OpenAnyTypeAsync(request.Key, request.Aborted);
-            await SendAsync(context, any, conditions, range: null);
+            await SendAsync(request, any, conditions, range: null);
             return;
         }
 
@@ -113,9 +113,9 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         await using CacheEntryStream? value = leaseDuration is { } duration
             ? await OpenOrLeaseAsync(request, start, duration, load)
             : await request.ServedGroup.OpenAsync(request.Key, start, load, request.Aborted);
-        if (value is null || range is null || range.AppliesTo(value.Version))
+        if (value is null || range is null || range.AppliesTo(value))
         {
-            await SendAsync(context, value, conditions, range);
+            await SendAsync(request, value, conditions, range);
             return;
         }
 
@@ -123,7 +123,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         await value.DisposeAsync();
         await using CacheEntryStream? whole =
             await request.ServedGroup.OpenAsync(request.Key, Index.Start, load, request.Aborted);
-        await SendAsync(context, whole, conditions, range: null);
+        await SendAsync(request, whole, conditions, range: null);
     }
 
     /// <summary>Opens a value. If the key is missing, puts its load lease into the response and returns null.</summary>
@@ -163,14 +163,15 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
     }
 
     /// <summary>Evaluates the conditions in the order of RFC 9110, section 13.2.2, and sends the response.</summary>
-    private Task SendAsync(HttpContext context, CacheEntryStream? value, Preconditions conditions, RangeRequest? range)
+    private Task SendAsync(RestRequest request, CacheEntryStream? value, Preconditions conditions, RangeRequest? range)
     {
+        HttpContext context = request.Context;
         HttpResponse response = context.Response;
         if (value is null) return SendNotFoundAsync(context);
 
-        WriteVersionHeaders(response, value.Version, value.TimeToLive, value.CacheStatus);
-        if (!conditions.IfMatchHolds(value.Version)) return ConditionFailed.WriteAsync(context);
-        if (!conditions.IfNoneMatchHolds(value.Version))
+        WriteVersionHeaders(response, request.ServedGroup, value.ETagVersion, value.TimeToLive, value.CacheStatus);
+        if (!conditions.IfMatchHolds(value)) return ConditionFailed.WriteAsync(context);
+        if (!conditions.IfNoneMatchHolds(value))
         {
             response.StatusCode = StatusCodes.Status304NotModified;
             return Task.CompletedTask;
@@ -199,10 +200,11 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         return (context.Response.Headers.ContainsKey(RestHeaders.Lease) ? LeaseGranted : NotFound).WriteAsync(context);
     }
 
-    private static void WriteVersionHeaders(HttpResponse response, ulong version, TimeSpan? ttl, CacheStatus status)
+    private static void WriteVersionHeaders(
+        HttpResponse response, ServedGroup group, ulong version, TimeSpan? ttl, CacheStatus status)
     {
         EntityTags.Write(response, version);
-        ValueResponder.WriteCacheHeaders(response, status);
+        ValueResponder.WriteCacheHeaders(response, status, group.Options.HasLoader);
         if (status.Kind is not CacheStatusKind.Private && JsonFields.Milliseconds(ttl) is { } milliseconds)
         {
             response.Headers[RestHeaders.TimeToLive] = milliseconds.ToString(CultureInfo.InvariantCulture);

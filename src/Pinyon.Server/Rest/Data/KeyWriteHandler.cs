@@ -54,8 +54,9 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
     public static async Task DeleteAsync(RestRequest request)
     {
         var conditions = Preconditions.Parse(request.Context.Request.Headers);
+        bool isSoft = request.Query.GetBoolean(DataParameters.Soft) ?? false;
         bool isRemoved = await conditions.ToWriteConditionAsync(request) is { } condition
-            && await RemoveAsync(request, condition);
+            && await RemoveAsync(request, condition, isSoft);
         await RespondAsync(request.Context, isRemoved, conditions.IsEmpty ? NotFound : ConditionFailed);
     }
 
@@ -111,9 +112,10 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         var text => ApiArguments.Duration(parameter.Name, text, $"; or {DataParameters.NoLimit} for no limit"),
     };
 
-    private static ValueTask<bool> RemoveAsync(RestRequest request, WriteCondition condition)
+    private static ValueTask<bool> RemoveAsync(RestRequest request, WriteCondition condition, bool isSoft)
     {
         if (condition == WriteCondition.IfAbsent) return new(false);
+        if (isSoft) return request.ServedGroup.SoftPurgeAsync(request.Key, condition, request.Aborted);
         return condition.ExpectedVersion == 0
             ? request.ServedGroup.DeleteAsync(request.Key, request.Aborted)
             : request.ServedGroup.DeleteAsync(request.Key, condition.ExpectedVersion, request.Aborted);

@@ -15,13 +15,13 @@ internal readonly struct Preconditions(IList<EntityTagHeaderValue>? ifMatch, ILi
     public static Preconditions Parse(IHeaderDictionary headers) =>
         new(ParseTags(HeaderNames.IfMatch, headers.IfMatch), ParseTags(HeaderNames.IfNoneMatch, headers.IfNoneMatch));
 
-    /// <summary>Returns whether <c>If-Match</c> is absent, or holds for an entry with the given version.</summary>
-    public bool IfMatchHolds(ulong version) =>
-        ifMatch?.Any(tag => EntityTags.IsWildcard(tag) || EntityTags.GetStrongVersion(tag) == version) ?? true;
+    /// <summary>Returns whether <c>If-Match</c> is absent, or holds for an entry.</summary>
+    public bool IfMatchHolds(CacheEntryStream entry) =>
+        ifMatch?.Any(tag => EntityTags.IsWildcard(tag) || entry.HasVersion(EntityTags.GetStrongVersion(tag))) ?? true;
 
-    /// <summary>Returns whether <c>If-None-Match</c> is absent, or holds for an entry with the given version.</summary>
-    public bool IfNoneMatchHolds(ulong version) =>
-        ifNoneMatch?.Any(tag => EntityTags.IsWildcard(tag) || EntityTags.GetVersion(tag) == version) is not true;
+    /// <summary>Returns whether <c>If-None-Match</c> is absent, or holds for an entry.</summary>
+    public bool IfNoneMatchHolds(CacheEntryStream entry) =>
+        ifNoneMatch?.Any(tag => EntityTags.IsWildcard(tag) || entry.HasVersion(EntityTags.GetVersion(tag))) is not true;
 
     /// <summary>Returns the condition under which the key's owner may apply a write.</summary>
     /// <remarks>
@@ -47,8 +47,8 @@ internal readonly struct Preconditions(IList<EntityTagHeaderValue>? ifMatch, ILi
             await request.ServedGroup.OpenAsync(request.Key, start: ^0, load: false, request.Aborted);
         if (entry is null) return ifMatch is null ? WriteCondition.IfAbsent : null;
 
-        bool holds = IfMatchHolds(entry.Version) && IfNoneMatchHolds(entry.Version);
-        return holds ? WriteCondition.IfVersion(entry.Version) : null;
+        bool holds = IfMatchHolds(entry) && IfNoneMatchHolds(entry);
+        return holds ? WriteCondition.IfVersion(entry.ETagVersion) : null;
     }
 
     private static IList<EntityTagHeaderValue>? ParseTags(string name, StringValues header)

@@ -39,7 +39,7 @@ internal sealed record RangeRequest(Index Start, long? Last, ulong? Version)
         return version is null ? null : range with { Version = version };
     }
 
-    public bool AppliesTo(ulong version) => Version is null || Version == version;
+    public bool AppliesTo(CacheEntryStream entry) => Version is null || entry.HasVersion(Version);
 
     private static int Clamp(long position) => (int)Math.Min(position, int.MaxValue);
 }

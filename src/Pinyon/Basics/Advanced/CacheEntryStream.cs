@@ -123,6 +123,9 @@ public sealed class CacheEntryStream : Stream
         base.Dispose(disposing);
     }
 
+    /// <summary>Returns whether a number is the entry's version, or the version that is its ETag.</summary>
+    internal bool HasVersion(ulong? version) => version == Version || version == ETagVersion;
+
     private int ReadSmallValue(Span<byte> destination)
     {
         ReadOnlySpan<byte> remaining = _entry.Bytes.Span[(int)(_position - _entry.OmittedLength)..];

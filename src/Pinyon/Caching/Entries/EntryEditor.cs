@@ -131,8 +131,8 @@ internal sealed class EntryEditor(
         bool expires = old.ExpiresAt != 0;
         long staleIfError = expires ? buffer.Prefix.GetStaleIfError(old.RemoveAt) : times.StaleIfError;
         long expiresAt = expires ? Math.Min(old.ExpiresAt, old.ReadAt) : old.ReadAt;
-        long removeAt = TimeMath.SaturatingAdd(expiresAt, staleIfError);
-        if (removeAt <= old.ReadAt) return false;
+        long servedUntil = TimeMath.SaturatingAdd(expiresAt, staleIfError);
+        if (servedUntil <= old.ReadAt) return false;
 
         var prefix = new EntryPrefix
         {
@@ -143,6 +143,7 @@ internal sealed class EntryEditor(
             ContentType = buffer.Prefix.ContentType,
             Tags = buffer.Prefix.Tags,
         };
+        long removeAt = TimeMath.SaturatingAdd(servedUntil, ExpirationPolicy.TombstoneLifetime);
         WriteOptions complete = options with { Flags = old.Flags, ExpiresAt = removeAt, TimeToIdle = old.TimeToIdle };
         old.State = EntryState.Found;
         return Rewrite(key, old, key, old.Length, ranges: default, prefix, complete, PeerResult.MaxInlineValueLength)
@@ -176,11 +177,11 @@ internal sealed class EntryEditor(
         long expiresAt = options.ExpiresAt;
         bool keepsRefresh = expiresAt == 0 || expiresAt == old.ExpiresAt || old.RefreshAt < expiresAt;
         long staleIfError = old.RemoveAt == 0 ? 0 : old.RemoveAt - old.ExpiresAt;
-        prefix = prefix with
-        {
-            RefreshAt = keepsRefresh ? old.RefreshAt : expiresAt,
-            ExpiresAt = expiresAt,
-        };
+        long refreshAt = keepsRefresh ? old.RefreshAt : expiresAt;
+
+        // Without RefreshAfter, the refresh time only marks the expiration, and so moves with it.
+        if (old.RefreshAt == old.ExpiresAt) refreshAt = expiresAt == 0 ? long.MaxValue : expiresAt;
+        prefix = prefix with { RefreshAt = refreshAt, ExpiresAt = expiresAt };
         long removeAt = keepsRefresh && expiresAt != 0
             ? TimeMath.SaturatingAdd(expiresAt, staleIfError)
             : expiresAt;

@@ -27,7 +27,8 @@ internal readonly ref struct EntryPrefix
     //
     // The store removes the entry at its own expiration time. That is later than "expires at" by the sum of the
     // stale-while-revalidate period, the stale-if-error period and, if the entry has a validator,
-    // ExpirationPolicy.RevalidationPeriod. Each period starts at "expires at"; the sum only saves a field.
+    // ExpirationPolicy.RevalidationPeriod. Each period starts at "expires at"; the sum only saves a field. A purged
+    // entry has no validator, but stays for the lifetime of a tombstone, so that no older copy can replace it.
 
     /// <summary>The size of a prefix without load section, content type and tags, in bytes.</summary>
     public const int MinLength = 1;
@@ -189,8 +190,9 @@ internal readonly ref struct EntryPrefix
     public long GetStaleIfError(long removeAt)
     {
         if (RefreshAt == 0) return 0;
-        long revalidation = Validator.IsEmpty ? 0 : ExpirationPolicy.RevalidationPeriod;
-        return Math.Max(0, removeAt - ExpiresAt - StaleWhileRevalidate - revalidation);
+        long unserved = Validator.IsEmpty ? 0 : ExpirationPolicy.RevalidationPeriod;
+        if (IsPurged) unserved = ExpirationPolicy.TombstoneLifetime;
+        return Math.Max(0, removeAt - ExpiresAt - StaleWhileRevalidate - unserved);
     }
 
     /// <summary>Returns a new array with the encoded prefix followed by <paramref name="value"/>.</summary>

@@ -57,7 +57,10 @@ internal sealed class EntryMutator(
     public ReloadTimes? GetReloadTimes(PeerOperation operation, in PeerItem item, long timeToLive)
     {
         ReloadPolicy policy = item.Detail is LoadLeaseWrite leased ? leased.Reload : default;
-        bool isSetOfString = operation is PeerOperation.Set && item.Type is EntryType.String;
+
+        // An import requires an absent key. Any other condition makes a set an update.
+        bool isSetOfString = operation is PeerOperation.Set
+            && item is { Type: EntryType.String, When: Condition.Always or Condition.IfAbsent };
         if (isSetOfString && times.ReloadsSets) policy = times.GetReloadPolicyOfSet();
         return policy == default ? null : policy.GetTimes(times.GetTimeToLive(timeToLive), time.Now);
     }

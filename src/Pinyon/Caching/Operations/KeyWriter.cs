@@ -67,8 +67,8 @@ internal sealed class KeyWriter(
                 return;
             }
 
-            // 2. Change the store. Like an update, a soft purge keeps only a value that is known to be the latest.
-            if (write.Item.Detail is SoftPurge) write.KeepsValue = MayUpdate(key.Slot);
+            // 2. Change the store.
+            if (write.Item.Detail is SoftPurge) write.KeepsValue = MayKeepPurgedValue(key.Slot);
             if (write.Operation is PeerOperation.Replicate) Receive(ref write);
             else mutator.Apply(ref write);
             if (!write.Operation.IsApplied(write.Status)) return;
@@ -77,6 +77,7 @@ internal sealed class KeyWriter(
             if (write.Operation is not PeerOperation.Replicate)
             {
                 bool isRemoval = write.Operation is PeerOperation.Delete && !write.KeepsValue;
+                if (write.KeepsValue) replicas.Sender.RecordDelete(write.Version);
                 if (write.Sequence is null) QueueLocked(key, write.Version, isRemoval);
                 else write.Sequence.Record(new ReplicaWrite(write.Item.Key, write.Version, isRemoval));
                 if (write.Operation is not PeerOperation.Update) hotKeys.Mark(key.Hash, write.Item.IsHot);
@@ -177,6 +178,10 @@ internal sealed class KeyWriter(
         bool isServed = isAdmitted ? views.Current.IsServing(key.Slot) : TryAdmitLocked(key.Hash, key.Slot);
         return isServed && (!write.Operation.IsUpdate(write.Item) || MayUpdate(key.Slot));
     }
+
+    // Like an update, a soft purge needs the latest value. A node that stands in for a lost owner deletes instead,
+    // because only a tombstone is certain to keep that owner's older value from returning.
+    private bool MayKeepPurgedValue(int slot) => MayUpdate(slot) && views.Current.IsAssignedOwner(slot);
 
     // A request gets a redirect if its slot has moved since its admission, and a refusal if it is a blocked update.
     private void Refuse(ref KeyWrite write)

@@ -324,10 +324,12 @@ internal sealed class ReplicaStore(
         };
     }
 
-    // Returns true if the stored entry may be replicated. A cleared entry may not.
+    // Returns true if the stored entry may be replicated. A cleared entry may not, and neither may one of another
+    // origin, which a member of protocol 3 would receive without its stamp, and serve.
     private bool IsReplicable(in ReplicaWrite write, in EntryInfo info, byte[] stored)
     {
         EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;
+        if (reader.IsFromOtherOrigin(prefix.OriginStamp)) return false;
         return info.Version != 0 && !watermarks.IsInvalidated(info.Version, write.Key, prefix.Tags);
     }
 
