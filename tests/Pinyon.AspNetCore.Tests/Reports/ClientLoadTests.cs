@@ -25,6 +25,25 @@ public sealed class ClientLoadTests
         });
 
     [Fact]
+    public void A_connection_whose_tracking_ends_during_a_poll_is_not_polled_again() =>
+        VirtualCluster.Run(1, _ => { }, cluster =>
+        {
+            ClientLoadTable table = cluster.Nodes[0].Node.Reporter.ClientLoads;
+            var usage = new ClientUsage(50, 0, 0);
+            IDisposable? ended = null;
+            using IDisposable first = table.Track("http", () => "first", () =>
+            {
+                ended?.Dispose();
+                usage = new ClientUsage(1, 0, 0);
+                return default;
+            });
+            ended = table.Track("http", () => "old", () => usage);
+
+            table.GetRows().ShouldHaveSingleItem().Requests.ShouldBe(50);
+            return Task.CompletedTask;
+        });
+
+    [Fact]
     public void A_client_of_two_members_appears_as_one_row_for_up_to_two_minutes() =>
         VirtualCluster.Run(2, _ => { }, async cluster =>
         {

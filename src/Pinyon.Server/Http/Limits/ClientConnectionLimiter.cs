@@ -12,8 +12,10 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     // A connection is either active (the server is processing its request) or idle (the server is waiting for the
     // client to send a complete request or to read the response). At the limit, a new connection evicts the one that
     // has been idle the longest. Ten thousand silent clients therefore only evict each other, while a client that sends
-    // its request promptly is served. If no connection is idle, the new connection is rejected. An eviction searches
-    // all connections, so that a request changes only its own permit, and takes no lock.
+    // its request promptly is served. If no connection is idle, the new connection is rejected.
+    //
+    // A request changes only its own permit's idle number, and takes no lock. The queues are ordered by older numbers,
+    // which are never too high, so an eviction corrects a queue's head until it finds one that is current.
     //
     // The memory plan has a fixed share for each connection. Whatever makes a connection hold more, such as a long URL,
     // is charged to one shared budget. When that budget is exceeded, idle connections with a charge are evicted.
@@ -28,7 +30,8 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     private const int MaxClosing = 8;
 
     private readonly OrderedLock _lock = new(LockRank.Connection);
-    private readonly HashSet<Permit> _permits = [];
+    private readonly IdleQueues _anonymous = new();
+    private readonly IdleQueues _authenticated = new();
     private readonly MemoryBudget? _extraMemory = extraMemory;
     private TaskCompletionSource? _closed;
     private int _count;
@@ -95,20 +98,44 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     {
         _count++;
         permit.IsHeld = true;
-        _permits.Add(permit);
-        if (isIdle) permit.MarkIdle();
+        if (isIdle) permit.RestartIdleTime();
+        RequeueLocked(permit);
     }
+
+    private static Permit? GetOlder(Permit? first, Permit? second) =>
+        first is null || second?.QueuedNumber < first.QueuedNumber ? second : first;
 
     private Permit? FindLongestIdleLocked()
     {
-        int anonymous = _permits.Count(static permit => !permit.IsAuthenticated && permit.IdleNumber != Permit.Active);
-        return FindLongestIdleLocked(permit => anonymous <= maxConnections / 2 || !permit.IsAuthenticated);
+        Permit? anonymous = FindLongestIdleLocked(_anonymous);
+        if (anonymous is not null && _anonymous.Count > maxConnections / 2) return anonymous;
+        return GetOlder(anonymous, FindLongestIdleLocked(_authenticated));
     }
 
-    private Permit? FindLongestIdleLocked(Func<Permit, bool> isCandidate) =>
-        _permits.Where(isCandidate).MinBy(static permit => permit.IdleNumber) is { IdleNumber: not Permit.Active } idle
-            ? idle
-            : null;
+    private Permit? FindLongestIdleLocked(IdleQueues queues) =>
+        GetOlder(PeekLocked(queues.Charged), PeekLocked(queues.Uncharged));
+
+    private Permit? PeekLocked(SortedSet<Permit> queue)
+    {
+        while (queue.Min is { } head && head.IdleNumber != head.QueuedNumber) RequeueLocked(head);
+        return queue.Min;
+    }
+
+    // Puts a permit into the place for its current state, or into no queue if it is active or released.
+    private void RequeueLocked(Permit permit)
+    {
+        permit.Queue?.Remove(permit);
+        permit.Queue = null;
+
+        // Either MarkIdle sees that the permit has no queue, or this method sees the new number.
+        Interlocked.MemoryBarrier();
+        permit.QueuedNumber = permit.IdleNumber;
+        if (!permit.IsHeld || permit.QueuedNumber == Permit.Active) return;
+
+        IdleQueues queues = permit.IsAuthenticated ? _authenticated : _anonymous;
+        permit.Queue = permit.ChargedBytes > 0 ? queues.Charged : queues.Uncharged;
+        permit.Queue.Add(permit);
+    }
 
     private void Charge(Permit permit, long bytes)
     {
@@ -130,14 +157,8 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         foreach (Permit victim in victims) victim.Close();
     }
 
-    private Permit? FindChargedLocked(long maxBytes)
-    {
-        Permit? authenticated = _anonymousBytes > maxBytes / 2
-            ? null
-            : FindLongestIdleLocked(static permit => permit is { ChargedBytes: > 0, IsAuthenticated: true });
-        return authenticated
-            ?? FindLongestIdleLocked(static permit => permit is { ChargedBytes: > 0, IsAuthenticated: false });
-    }
+    private Permit? FindChargedLocked(long maxBytes) =>
+        (_anonymousBytes > maxBytes / 2 ? null : PeekLocked(_authenticated.Charged)) ?? PeekLocked(_anonymous.Charged);
 
     private void AddBytesLocked(Permit permit, long bytes)
     {
@@ -145,6 +166,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         if (!permit.IsAuthenticated) _anonymousBytes += bytes;
         if (bytes > 0) _extraMemory!.Reserve(bytes);
         if (bytes < 0) _extraMemory!.Release(-bytes);
+        if (bytes != 0) RequeueLocked(permit);
     }
 
     private void EvictLocked(Permit permit)
@@ -167,7 +189,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     {
         AddBytesLocked(permit, -permit.ChargedBytes);
         permit.IsHeld = false;
-        _permits.Remove(permit);
+        RequeueLocked(permit);
         _count--;
     }
 
@@ -190,6 +212,12 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         }
 
         internal Action Close { get; }
+
+        /// <summary>The queue that has this permit, or null.</summary>
+        internal SortedSet<Permit>? Queue { get; set; }
+
+        /// <summary>The <see cref="IdleNumber"/> by which the permit is sorted in its queue.</summary>
+        internal long QueuedNumber { get; set; }
 
         internal bool IsHeld { get; set; }
 
@@ -228,12 +256,9 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
             {
                 if (!IsAuthenticated) _limiter._anonymousBytes -= ChargedBytes;
                 IsAuthenticated = true;
+                if (IdleNumber != Active) RestartIdleTime();
+                _limiter.RequeueLocked(this);
             }
-
-            // An idle connection's idle time starts again.
-            if (IdleNumber == Active) return;
-            MarkActive();
-            MarkIdle();
         }
 
         /// <summary>
@@ -248,7 +273,9 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
         public void MarkIdle()
         {
             if (IdleNumber != Active) return;
-            Volatile.Write(ref _idleNumber, Interlocked.Increment(ref _limiter._lastIdleNumber));
+            RestartIdleTime();
+            if (Queue is not null) return;
+            using (_limiter._lock.Enter()) _limiter.RequeueLocked(this);
         }
 
         /// <summary>Releases the permit when the connection has closed.</summary>
@@ -260,5 +287,21 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
                 if (IsClosing) _limiter.OnClosedLocked(this);
             }
         }
+
+        internal void RestartIdleTime() =>
+            Interlocked.Exchange(ref _idleNumber, Interlocked.Increment(ref _limiter._lastIdleNumber));
+    }
+
+    /// <summary>The permits that were idle when they were last looked at, with and without a charge.</summary>
+    private sealed class IdleQueues
+    {
+        private static readonly Comparer<Permit> Order =
+            Comparer<Permit>.Create(static (left, right) => left.QueuedNumber.CompareTo(right.QueuedNumber));
+
+        public SortedSet<Permit> Charged { get; } = new(Order);
+
+        public SortedSet<Permit> Uncharged { get; } = new(Order);
+
+        public int Count => Charged.Count + Uncharged.Count;
     }
 }

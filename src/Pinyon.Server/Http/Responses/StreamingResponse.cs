@@ -190,6 +190,11 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     private Task SendAsync(
         HttpContext context, in CacheEntry entry, long length, ValueBuffer buffer, ValueFraming framing)
     {
+        if (framing.IsEscaped && IoThreadLimits.MustLeaveToParse(length))
+        {
+            return SendOnThreadPoolAsync(context, entry, length, buffer, framing);
+        }
+
         bool fits = length <= ValueBuffer.MaxValueLength && buffer.TryReserve((int)length);
         if (fits && entry.Stream is null)
         {
@@ -205,6 +210,13 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         }
 
         return StreamAsync(context, entry, length, buffer, framing);
+    }
+
+    private async Task SendOnThreadPoolAsync(
+        HttpContext context, CacheEntry entry, long length, ValueBuffer buffer, ValueFraming framing)
+    {
+        await IoThread.LeaveAsync();
+        await SendAsync(context, entry, length, buffer, framing);
     }
 
     private async Task ReadAndSendAsync(

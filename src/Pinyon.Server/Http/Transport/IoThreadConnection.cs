@@ -31,7 +31,7 @@ internal sealed class IoThreadConnection
     {
         _socket = socket;
         _input = new SocketPipeReader(socket, pool, options.MaxReadBufferSize.GetValueOrDefault());
-        _output = new SocketPipeWriter(socket, pool, options.MaxWriteBufferSize.GetValueOrDefault(), () => Close(null));
+        _output = new SocketPipeWriter(socket, pool, options.MaxWriteBufferSize.GetValueOrDefault(), Close);
         MemoryPool = pool;
         Transport = this;
         LocalEndPoint = socket.Socket.LocalEndPoint;
@@ -81,7 +81,7 @@ internal sealed class IoThreadConnection
         await base.DisposeAsync();
     }
 
-    private void Close(ConnectionAbortedException? abortReason)
+    private void Close(Exception? abortReason)
     {
         if (Interlocked.Exchange(ref _isClosing, true)) return;
         if (abortReason is null) CloseGracefully();

@@ -34,17 +34,18 @@ internal sealed class SocketPipeReader(EpollSocket socket, MemoryPool<byte> pool
     private volatile bool _isClosed;
     private Exception? _abortReason;
 
+    // A client that keeps sending must not keep the thread from its other connections.
+    private bool MustYield => socket.Thread.IsCurrent && socket.Thread.TurnDuration > Slice;
+
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        // A client that keeps sending must not keep the thread from its other connections.
-        bool mustYield = socket.Thread.IsCurrent && socket.Thread.TurnDuration > Slice;
-        if (mustYield) PostResume();
-        else if (!cancellationToken.IsCancellationRequested && TryRead(out ReadResult result)) return new(result);
+        if (MustYield) PostResume();
+        else if (!cancellationToken.IsCancellationRequested && TryReadNow(out ReadResult result)) return new(result);
         return WaitAsync(cancellationToken);
     }
 
     public override bool TryRead(out ReadResult result) =>
-        _pipe.Reader.TryRead(out result) || (TryReceive() && _pipe.Reader.TryRead(out result));
+        _pipe.Reader.TryRead(out result) || (!MustYield && TryReadNow(out result));
 
     public override void AdvanceTo(SequencePosition consumed) => _pipe.Reader.AdvanceTo(consumed);
 
@@ -100,11 +101,14 @@ internal sealed class SocketPipeReader(EpollSocket socket, MemoryPool<byte> pool
             await _signal.WaitAsync();
             _waitsOnIoThread = false;
             cancellationToken.ThrowIfCancellationRequested();
-            if (TryRead(out ReadResult result)) return result;
+            if (TryReadNow(out ReadResult result)) return result;
         }
     }
 
     private void PostResume() => socket.Thread.Post(static reader => ((SocketPipeReader)reader!).Resume(), this);
+
+    private bool TryReadNow(out ReadResult result) =>
+        _pipe.Reader.TryRead(out result) || (TryReceive() && _pipe.Reader.TryRead(out result));
 
     // Returns whether the pipe has received bytes, or has ended.
     private bool TryReceive()

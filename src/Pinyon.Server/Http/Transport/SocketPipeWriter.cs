@@ -10,9 +10,11 @@ namespace Pinyon.Server.Http.Transport;
 /// <param name="socket">The socket.</param>
 /// <param name="pool">The pool of small buffers.</param>
 /// <param name="maxBytes">The connection's share of the memory for unsent bytes.</param>
-/// <param name="onEnded">Called when the completed output has been sent, or the client can receive no more.</param>
-internal sealed class SocketPipeWriter(EpollSocket socket, MemoryPool<byte> pool, long maxBytes, Action onEnded)
-    : PipeWriter, IFlushable
+/// <param name="onEnded">
+/// Called with null when the completed output has been sent or the client can receive no more, or else with a failure.
+/// </param>
+internal sealed class SocketPipeWriter(
+    EpollSocket socket, MemoryPool<byte> pool, long maxBytes, Action<Exception?> onEnded) : PipeWriter, IFlushable
 {
     private readonly Pipe _pipe =
         new(new PipeOptions(pool, pauseWriterThreshold: maxBytes, resumeWriterThreshold: maxBytes / 2));
@@ -69,12 +71,21 @@ internal sealed class SocketPipeWriter(EpollSocket socket, MemoryPool<byte> pool
 
     private void Send()
     {
-        using (_lock.Enter())
+        Exception? failure = null;
+        try
         {
-            if (_hasEnded || SendLocked()) return;
+            using (_lock.Enter())
+            {
+                if (_hasEnded || SendLocked()) return;
+            }
+        }
+        catch (Exception exception)
+        {
+            // On an I/O thread, an exception would end the process. Sending allocates, so a full heap can cause one.
+            failure = exception;
         }
 
-        onEnded();
+        onEnded(failure);
     }
 
     // Sends until the pipe is empty or the socket is full. Returns false if no later bytes can follow.

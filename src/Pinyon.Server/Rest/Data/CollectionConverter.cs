@@ -59,11 +59,11 @@ internal sealed class CollectionConverter(
         if (value.Length > budget.MaxBytes) throw TooLarge(budget.MaxBytes);
 
         using BatchReservation memory = await batches.ReserveAsync(keys: 0, value.Length, context.RequestAborted);
+        if (IoThreadLimits.MustLeaveToParse(value.Length)) await IoThread.LeaveAsync();
         byte[] stored = ByteArrays.Allocate((int)value.Length);
         await value.ReadExactlyAsync(stored, context.RequestAborted);
         await value.DisposeAsync();
 
-        if (IoThreadLimits.MustLeaveToParse(stored.Length)) await IoThread.LeaveAsync();
         var exporter = new CollectionExporter(value.Type, stored);
         context.Response.Headers.AcceptRanges = "none";
         context.Response.Headers[RestHeaders.Type] = GetTypeName(value.Type);

@@ -78,12 +78,15 @@ internal sealed class ClientLoadTable(HybridClock clock)
     /// <summary>Polls the tracked connections, and starts a new minute if it is due. Call it every second.</summary>
     public void Tick()
     {
-        // Take the lock for one connection at a time, because HTTP and gRPC requests need it too.
+        // Take the lock for one connection at a time, because gRPC calls need it too.
         TrackedConnection[] connections;
         using (_lock.Enter()) connections = [.. _connections];
         foreach (TrackedConnection connection in connections)
         {
-            using (_lock.Enter()) connection.PollLocked();
+            using (_lock.Enter())
+            {
+                if (_connections.Contains(connection)) connection.PollLocked();
+            }
         }
 
         using (_lock.Enter())

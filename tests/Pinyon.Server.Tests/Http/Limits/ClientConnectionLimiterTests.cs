@@ -33,6 +33,42 @@ public sealed class ClientConnectionLimiterTests
         _closed.ShouldBe(["second"]);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void After_any_sequence_of_requests_the_longest_idle_connection_is_evicted(int seed)
+    {
+        const int Limit = 8;
+        var random = new Random(seed);
+        var limiter = new ClientConnectionLimiter(Limit, new MemoryBudget(long.MaxValue / 2));
+        Dictionary<string, ClientConnectionLimiter.Permit> open = [];
+        List<string> idle = [];
+        for (int step = 0; step < 2_000; step++)
+        {
+            string? victim = open.Count == Limit ? idle.FirstOrDefault() : null;
+            _closed.Clear();
+            if (Acquire(limiter, $"{step}") is { } permit)
+            {
+                open[$"{step}"] = permit;
+                idle.Add($"{step}");
+            }
+
+            _closed.SingleOrDefault().ShouldBe(victim);
+            if (victim is not null && open.Remove(victim)) idle.Remove(victim);
+            open.Count.ShouldBeLessThanOrEqualTo(Limit);
+
+            foreach (string name in random.GetItems<string>([.. open.Keys], random.Next(12)))
+            {
+                open[name].Charge(random.Next(2));
+                open[name].MarkActive();
+                idle.Remove(name);
+                if (random.Next(2) == 0) continue;
+                open[name].MarkIdle();
+                idle.Add(name);
+            }
+        }
+    }
+
     [Fact]
     public void A_connection_that_has_just_become_idle_is_evicted_last()
     {
