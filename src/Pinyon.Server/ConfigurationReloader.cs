@@ -132,9 +132,10 @@ internal sealed partial class ConfigurationReloader(
             return;
         }
 
-        _declared[group.Name] = group;
+        // A group that would gain or lose its origin stays entirely as it is.
+        if (before is null || before.HasLoader == group.HasLoader) _declared[group.Name] = group;
         if (before is null) applied.Add($"added group {group.Name}");
-        else if (isChanged) applied.Add($"updated group {group.Name}");
+        else if (isChanged && before.HasLoader == group.HasLoader) applied.Add($"updated group {group.Name}");
         if (unapplied.Length > 0) pending.Add($"{string.Join(", ", unapplied)} of group {group.Name}");
     }
 

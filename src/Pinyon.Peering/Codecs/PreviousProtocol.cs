@@ -17,15 +17,16 @@ internal static class PreviousProtocol
     /// <summary>Changes the results of a reply so that protocol 3 can decode them.</summary>
     public static void Downgrade(Span<PeerResult> results)
     {
-        foreach (ref PeerResult result in results)
+        for (int i = 0; i < results.Length; i++)
         {
+            PeerResult result = results[i];
             CacheStatus status = result.CacheStatus.Kind switch
             {
                 CacheStatusKind.StaleWhileRevalidate => result.CacheStatus with { Kind = CacheStatusKind.Stale },
                 > CacheStatusKind.Private => default,
                 _ => result.CacheStatus,
             };
-            result = result with { CacheStatus = status, ETagVersion = 0 };
+            results[i] = result with { CacheStatus = status, ETagVersion = 0 };
         }
     }
 

@@ -187,7 +187,7 @@ internal sealed class ConfiguredGroup
 
     private Parsed<string> ReadKeyTemplate(string text)
     {
-        KeyTemplate? keys = KeyTemplate.TryParse(text);
+        var keys = KeyTemplate.TryParse(text);
         _keys = keys ?? _keys;
         return Check(text, keys is not null, text, KeyTemplate.ExpectedFormat);
     }

@@ -17,9 +17,13 @@ internal sealed partial class ConfiguredHeader
     private readonly string _prefix;
     private readonly string _suffix;
 
-    private ConfiguredHeader(string name, string prefix, Secret? secret, string suffix)
+    /// <summary>The value as it is configured, with the name of a file or variable instead of the secret.</summary>
+    private readonly string _template;
+
+    private ConfiguredHeader(string name, string template, string prefix, Secret? secret, string suffix)
     {
         _name = name;
+        _template = template;
         _prefix = prefix;
         _suffix = suffix;
         Secret = secret;
@@ -57,8 +61,14 @@ internal sealed partial class ConfiguredHeader
     }
 
     /// <summary>Returns the header with the current text of its secret.</summary>
-    public OriginHeader Resolve() =>
-        new(_name, _prefix + Secret?.Text + _suffix, Secret is not null || CredentialName().IsMatch(_name));
+    public OriginHeader Resolve()
+    {
+        bool hasCredentialName = CredentialName().IsMatch(_name);
+        return new(_name, _prefix + Secret?.Text + _suffix, Secret is not null || hasCredentialName)
+        {
+            Identity = hasCredentialName ? null : $"{_name.ToLowerInvariant()}: {_template}",
+        };
+    }
 
     private static Parsed<ConfiguredHeader> Parse(string name, string value, ConfigurationInput input)
     {
@@ -72,22 +82,24 @@ internal sealed partial class ConfiguredHeader
         {
             if (references.Count > 1) return Invalid("can name only one file or variable");
             if (MistakenReference().IsMatch(value)) return Invalid("must name a secret as {file:PATH} or {env:NAME}");
-            return Create(name, value, secret: null, "");
+            return Create(name, value, value, secret: null, "");
         }
 
         string source = reference.Groups["source"].Value.Trim();
         Parsed<Secret> secret = reference.Groups["file"].Success
             ? Secret.FromFile(source, input, FindValueError)
             : Secret.FromVariable(source, input, FindValueError);
+        string suffix = value[(reference.Index + reference.Length)..];
         return secret.IsValid
-            ? Create(name, value[..reference.Index], secret.Value, value[(reference.Index + reference.Length)..])
+            ? Create(name, value, value[..reference.Index], secret.Value, suffix)
             : Invalid(secret.Errors[0]);
     }
 
-    private static Parsed<ConfiguredHeader> Create(string name, string prefix, Secret? secret, string suffix) =>
+    private static Parsed<ConfiguredHeader> Create(
+        string name, string template, string prefix, Secret? secret, string suffix) =>
         FindValueError(prefix + suffix) is { } error
             ? Invalid(error)
-            : Parsed<ConfiguredHeader>.Valid(new ConfiguredHeader(name, prefix, secret, suffix));
+            : Parsed<ConfiguredHeader>.Valid(new ConfiguredHeader(name, template, prefix, secret, suffix));
 
     private static string? FindValueError(string text) =>
         text.AsSpan().ContainsAnyExceptInRange(' ', '~') ? InvalidValue : null;

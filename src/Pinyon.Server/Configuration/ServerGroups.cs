@@ -49,6 +49,9 @@ internal sealed class ServerGroups : IDisposable
             }
             else if (isChanged)
             {
+                // These options need a restart, so the loader must keep the limits with which the group calls it.
+                configured.Options.MaxConcurrentLoads = origin.Group.Options.MaxConcurrentLoads;
+                configured.Options.LoadTimeout = origin.Group.Options.LoadTimeout;
                 origin.Configure(configured);
             }
 

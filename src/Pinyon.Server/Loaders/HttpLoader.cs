@@ -105,8 +105,8 @@ internal sealed class HttpLoader : IOriginLoader
     public string Name => _origin.Server;
 
     public string Identity => string.Join('\n', _options.Headers
-        .Where(header => !header.IsCredential)
-        .Select(header => $"{header.Name.ToLowerInvariant()}: {header.Value}")
+        .Select(header => header.Identity)
+        .OfType<string>()
         .Order(StringComparer.Ordinal)
         .Prepend(_origin.Identity));
 

@@ -30,4 +30,7 @@ internal sealed class OriginHeader(string name, string value, bool isCredential)
     public string Value => value;
 
     public bool IsCredential => isCredential;
+
+    /// <summary>The header's part of <see cref="IOriginLoader.Identity"/>, which has no secret, or null.</summary>
+    public string? Identity { get; init; }
 }

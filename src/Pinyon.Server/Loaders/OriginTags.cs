@@ -26,8 +26,12 @@ internal static partial class OriginTags
     /// </summary>
     public static IEnumerable<string> FromHeaders(HttpResponseHeaders headers) =>
         GetLines(headers, "Cache-Groups").SelectMany(ParseQuotedList)
-            .Concat(GetLines(headers, "Surrogate-Key").SelectMany(line => line.Split([' ', '\t'], WithoutBlanks)))
+            .Concat(GetLines(headers, "Surrogate-Key").SelectMany(SplitSurrogateKeys))
             .Concat(GetLines(headers, "Cache-Tag").SelectMany(line => line.Split(',', WithoutBlanks)));
+
+    // A proxy joins repeated headers with ", ", so a comma at the end of a word may or may not belong to its tag.
+    private static IEnumerable<string> SplitSurrogateKeys(string line) => line.Split([' ', '\t'], WithoutBlanks)
+        .SelectMany(word => word is [_, .., ','] ? new[] { word, word[..^1] } : [word]);
 
     /// <summary>
     /// Returns the tags in a query's column: a JSON array, an array of PostgreSQL, or text in which commas or white

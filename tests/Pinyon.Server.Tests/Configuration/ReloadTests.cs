@@ -109,6 +109,20 @@ public sealed class ReloadTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_limit_on_loads_that_needs_a_restart_does_not_limit_the_connections_before_it()
+    {
+        RestClient node = (await StartAsync($$"""{"web": {{From("blue")}} }""", "a"))[0];
+        string web = From("green", """, "MaxConcurrentLoads": 1""");
+        await ChangeAsync("a", $$"""{"web": {{web}} }""", "MaxConcurrentLoads of group web");
+
+        Task reads = Task.WhenAll(Enumerable.Range(0, 2).Select(i => node.SendAsync($"GET /v1/groups/web/keys/{i}")));
+
+        await Wait.UntilAsync(() => _origin.CountOf("/green/0") + _origin.CountOf("/green/1") == 2);
+        _origin.Answer();
+        await reads;
+    }
+
+    [Fact]
     public async Task An_invalid_configuration_changes_nothing_and_is_reported_until_it_is_valid()
     {
         _origin.Answer();
@@ -143,7 +157,7 @@ public sealed class ReloadTests : IAsyncDisposable
     [Fact]
     public async Task SIGHUP_reloads_a_node_without_a_terminal_instead_of_stopping_it()
     {
-        await using ServerNode node = ServerNode.WithFreePorts("a");
+        await using var node = ServerNode.WithFreePorts("a");
         node.Program = [Tier.RequireProgram("setsid"), .. ServerNode.Command];
         await node.StartAsync("--memory", "64MB");
 

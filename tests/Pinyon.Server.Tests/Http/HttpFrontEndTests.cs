@@ -102,7 +102,7 @@ public sealed class HttpFrontEndTests : IDisposable
     {
         IoThread thread = IoThreadGroup.Http.Next();
         bool? hasStayed = null;
-        var route = new HttpRoute("", _ => Task.FromResult(hasStayed = thread.IsCurrent)) { IsBrief = isBrief };
+        var route = new HttpRoute("", RecordThread) { IsBrief = isBrief };
         var context = new DefaultHttpContext { Request = { Method = "PUT", ContentLength = length } };
         context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget = "/key";
         context.Features.Set<IHttpRequestBodyDetectionFeature>(new WithBody());
@@ -110,6 +110,12 @@ public sealed class HttpFrontEndTests : IDisposable
         await Task.Run(HandleOnThreadAsync, TestContext.Current.CancellationToken);
 
         hasStayed.ShouldBe(stays);
+
+        Task RecordThread(HttpContext request)
+        {
+            hasStayed = thread.IsCurrent;
+            return Task.CompletedTask;
+        }
 
         async Task HandleOnThreadAsync()
         {

@@ -51,7 +51,7 @@ public sealed class IoThreadConnectionTests : IAsyncLifetime
         var random = new Random(seed);
         byte[] sent = new byte[1 << 20];
         random.NextBytes(sent);
-        Task echo = Task.Run(() => EchoAsync(new Random(-seed), onIoThread), Cancellation);
+        var echo = Task.Run(() => EchoAsync(new Random(-seed), onIoThread), Cancellation);
         var received = new MemoryStream();
         await using var stream = new NetworkStream(_client);
         Task receive = stream.CopyToAsync(received, bufferSize: 3_000, Cancellation);

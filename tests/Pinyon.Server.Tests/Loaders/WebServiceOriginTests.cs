@@ -159,6 +159,7 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     [Fact]
     public void The_origins_version_covers_the_templates_and_plain_headers_but_no_credential()
     {
+        string token = Path.Combine(_machine.Directory, "token");
         string[] versions =
         [
             Version("/a/{key}"),
@@ -167,10 +168,13 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
             Version("/a/{key};key-template=v1/{key}"),
             Version("/a/{key};headers=Accept: text/csv"),
             Version("/a/{key};headers=Accept: text/html"),
+            Version("/a/{key};headers=X-Tenant: {file:token}"),
+            Version("/a/{key};headers=X-Tenant: shop-{file:token}"),
         ];
 
         versions.ShouldBeUnique();
-        Version("/a/{key};headers=X-Pass: {file:token}").ShouldBe(versions[0]);
+        versions.ShouldAllBe(version => !version.Contains(File.ReadAllText(token).Trim()));
+        Version("/a/{key};headers=Authorization: Bearer {file:token}").ShouldBe(versions[0]);
         Version("/a/{key};headers=Authorization: Basic amF5").ShouldBe(versions[0]);
 
         string Version(string origin)
@@ -183,6 +187,8 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     [Theory]
     [InlineData("postgres://jay:new@db/blue", false)]
     [InlineData("postgres://jay:old@db/green", true)]
+    [InlineData("postgres://blue:old@db", false)]
+    [InlineData("Host=db;Username=jay;Database=blue;Options=-c search_path=green", true)]
     public void A_replaced_connection_file_changes_the_origins_version_only_for_another_database(
         string url, bool isChanged)
     {
@@ -199,6 +205,7 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     [Theory]
     [InlineData("Cache-Groups", "\"a\", \"the \\\"tag\\\", b\";v=\"x,y\", \"c\"", "the \"tag\", b", 200)]
     [InlineData("Surrogate-Key", "a  tag\tb", "tag", 200)]
+    [InlineData("Surrogate-Key", "tag, b", "tag", 200)]
     [InlineData("Surrogate-Key", "a Zürich", "Zürich", 200)]
     [InlineData("Cache-Tag", "a, tag,b", "tag", 200)]
     [InlineData("Cache-Tag", "tag", "tag", 404)]

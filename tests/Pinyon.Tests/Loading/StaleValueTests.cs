@@ -256,7 +256,8 @@ public sealed class StaleValueTests
         await cluster.PassAsync(Lifetime);
 
         (await ReadAsync(cluster)).ShouldBe($"Stale {text}");
-        await Assert.ThrowsAsync<CacheException>(() => cluster.On('c').GetAsync("counter").AsTask());
+        Task counter = cluster.On('c').GetAsync("counter", TestContext.Current.CancellationToken).AsTask();
+        await Assert.ThrowsAsync<CacheException>(() => counter);
     });
 
     [Fact]

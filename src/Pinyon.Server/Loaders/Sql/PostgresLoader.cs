@@ -36,7 +36,9 @@ internal sealed class PostgresLoader : SqlLoader
             settings.GssEncryptionMode = GssEncryptionMode.Disable;
         }
 
-        Location = $"{settings.Host}:{settings.Port}/{settings.Database}/{settings.SearchPath}";
+        // The default database has the user's name, and the options can set a search path too.
+        string? database = settings.Database ?? settings.Username;
+        Location = $"{settings.Host}:{settings.Port}/{database}/{settings.SearchPath}/{settings.Options}";
         _pool = builder.EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
     }
 

@@ -141,13 +141,13 @@ internal readonly ref struct EntryPrefix
             rest = rest[1..];
         }
 
-        long originStamp = (parts & LoadParts.OriginStamp) == 0 ? 0 : TakeNumber(ref rest);
-        long eTagVersion = (parts & LoadParts.ETagVersion) == 0 ? 0 : TakeNumber(ref rest);
-        long staleWhileRevalidate = (parts & LoadParts.StaleWhileRevalidate) == 0 ? 0 : TakeNumber(ref rest);
+        long originStamp = parts.HasFlag(LoadParts.OriginStamp) ? TakeNumber(ref rest) : 0;
+        long eTagVersion = parts.HasFlag(LoadParts.ETagVersion) ? TakeNumber(ref rest) : 0;
+        long staleWhileRevalidate = parts.HasFlag(LoadParts.StaleWhileRevalidate) ? TakeNumber(ref rest) : 0;
         long refreshAt = 0;
         long expiresAt = 0;
         ReadOnlySpan<byte> validator = default;
-        if ((parts & LoadParts.Times) != 0)
+        if (parts.HasFlag(LoadParts.Times))
         {
             refreshAt = TakeNumber(ref rest);
             expiresAt = TakeNumber(ref rest);
@@ -164,7 +164,7 @@ internal readonly ref struct EntryPrefix
             Type = (EntryType)(kind >> TypeShift),
             IsNegative = (kind & NegativeBit) != 0,
             IsProvisional = (kind & ProvisionalBit) != 0,
-            IsPurged = (parts & LoadParts.Purged) != 0,
+            IsPurged = parts.HasFlag(LoadParts.Purged),
             OriginStamp = (ulong)originStamp,
             ETagVersion = (ulong)eTagVersion,
             StaleWhileRevalidate = staleWhileRevalidate,
