@@ -30,8 +30,8 @@ internal readonly record struct EntryAttributes
     public ReadOnlyMemory<byte> Tags { get; init; }
 
     /// <summary>
-    /// Returns the attributes of a stored entry. They omit the prefix's load section, so an entry that is rewritten with
-    /// them is no longer reloaded in the background, nor served after it has expired.
+    /// Returns the attributes of a stored entry. They omit the prefix's load section, so an entry that is rewritten
+    /// with them is no longer reloaded in the background, nor served after it has expired.
     /// </summary>
     public static EntryAttributes Of(in EntryHeader entry, in EntryBuffer buffer) =>
         entry.PrefixLength > EntryPrefix.MinLength ? Of(entry).WithPrefix(buffer.Prefix) : Of(entry);
