@@ -58,7 +58,7 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
 
     private static KeyFormat<TKey> CreateForEnum()
     {
-        Dictionary<TKey, string> names =
+        var names =
             Enum.GetNames(typeof(TKey)).Select(Parse).Distinct().ToDictionary(key => key, key => key.ToString()!);
         return new(key => names.GetValueOrDefault(key) ?? key.ToString()!, Parse);
 

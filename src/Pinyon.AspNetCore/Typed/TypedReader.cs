@@ -63,7 +63,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         List<(int Index, Read Read)> missing = [];
         for (int i = 0; i < results.Length; i++)
         {
-            LoadedValueRead? nested = LoadedValueRead.Begin(_group.Api.Options);
+            var nested = LoadedValueRead.Begin(_group.Api.Options);
             if (TryReadL1(keys[i], nested, out TValue? value)) results[i] = new() { Key = keys[i], Value = value };
             else missing.Add((i, BeginRead(keys[i], loads: true, nested)));
         }
@@ -133,7 +133,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     {
         CallerContext.LeaveInAsyncMethod();
         cancellationToken.ThrowIfCancellationRequested();
-        LoadedValueRead? nested = LoadedValueRead.Begin(_group.Api.Options);
+        var nested = LoadedValueRead.Begin(_group.Api.Options);
         if (FactoryScope.Dependencies is not null && TryReadL1(key, nested, out TValue? value)) return value;
 
         Read read = BeginRead(key, loads, nested);
