@@ -9,10 +9,11 @@ internal static class PreviousProtocol
 {
     /// <summary>Returns a request that protocol 3 can decode. A soft purge becomes a delete.</summary>
     public static PeerRequest Downgrade(PeerRequest request) =>
-        request.Operation is PeerOperation.Replicate or PeerOperation.SetWithLoadLease or PeerOperation.Delete
-            || request is { Operation: PeerOperation.Load, Items: [{ IsRepeated: true }, ..] }
-            ? request with { Items = Array.ConvertAll(request.Items, Downgrade) }
-            : request;
+        Changes(request) ? request with { Items = Array.ConvertAll(request.Items, Downgrade) } : request;
+
+    /// <summary>Returns whether protocol 3 needs another form of a request.</summary>
+    public static bool Changes(PeerRequest request) =>
+        Array.Exists(request.Items, static item => item.Detail is not null && Downgrade(item).Detail != item.Detail);
 
     /// <summary>Changes the results of a reply so that protocol 3 can decode them.</summary>
     public static void Downgrade(Span<PeerResult> results)
@@ -33,7 +34,7 @@ internal static class PreviousProtocol
     private static PeerItem Downgrade(PeerItem item) => item.Detail switch
     {
         SoftPurge => item with { Detail = null },
-        PeerReadOptions read => item with { Detail = read with { LoadTicket = 0 } },
+        PeerReadOptions { LoadTicket: not 0 } read => item with { Detail = read with { LoadTicket = 0 } },
 
         // Protocol 3 would serve the purged value for another millisecond.
         PeerEntryState { Load.IsPurged: true } purged => new(item.Key, TimeToLive: ExpirationPolicy.TombstoneLifetime)

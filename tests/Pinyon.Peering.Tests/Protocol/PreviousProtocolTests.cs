@@ -66,8 +66,37 @@ public sealed class PreviousProtocolTests
         var options = new PeerReadOptions(Start: 5) { IsPrivate = true };
         var item = new PeerItem(Item.Key) { ReadOptions = options with { LoadTicket = 7 }, IsRepeated = true };
 
-        Downgrade(PeerOperation.Load, item).ReadOptions.ShouldBe(options);
+        var request = new PeerRequest(PeerOperation.Load, "g", Header, [new(Item.Key), item]);
+
+        PreviousProtocol.Downgrade(request).Items[1].ReadOptions.ShouldBe(options);
     }
+
+    [Fact]
+    public void A_request_before_the_handshake_keeps_its_new_fields_and_its_place() => ConnectedPair.Run(
+        async pair =>
+        {
+            pair.Client.Version.ShouldBe(0);
+            var later = new PeerItem(Item.Key, "later"u8.ToArray());
+
+            await ConnectedPair.EndAsync(Task.WhenAll(
+                pair.SendAsync(new(PeerOperation.Replicate, "g", Header, [Purged])),
+                pair.SendAsync(new(PeerOperation.Set, "g", Header, [later]))));
+
+            pair.Written.ShouldBe([Item.Value.ToArray(), later.Value.ToArray()]);
+        },
+        awaitsHandshake: false);
+
+    [Fact]
+    public void A_request_that_awaits_a_failing_handshake_was_never_sent() => ConnectedPair.Run(
+        async pair =>
+        {
+            Task sending = pair.SendAsync(new(PeerOperation.Replicate, "g", Header, [Purged]));
+
+            pair.Client.Close(PeerFailure.Unreachable, "it has ended");
+
+            (await ConnectedPair.FailAsync(sending)).WasNeverSent.ShouldBeTrue();
+        },
+        awaitsHandshake: false);
 
     private static PeerItem Downgrade(PeerOperation operation, PeerItem item) =>
         PreviousProtocol.Downgrade(new PeerRequest(operation, "g", Header, [item])).Items[0];

@@ -68,13 +68,14 @@ internal sealed class ConnectedPair : IPeerHandler
     public Func<CancellationToken, Task> OnRequest { get; set; } = static _ => Task.CompletedTask;
 
     /// <summary>Runs a test, and checks that all memory is free 10 ms after its end.</summary>
-    public static void Run(Func<ConnectedPair, Task> test, double bytesPerSecond = double.PositiveInfinity)
+    public static void Run(
+        Func<ConnectedPair, Task> test, double bytesPerSecond = double.PositiveInfinity, bool awaitsHandshake = true)
     {
         var time = new ManualTimeProvider();
         VirtualTimeContext.Run(time, TimeSpan.FromMinutes(10), async () =>
         {
             var pair = new ConnectedPair(time, bytesPerSecond);
-            await pair.PassAsync(10);
+            if (awaitsHandshake) await pair.PassAsync(10);
             await test(pair);
             await pair.PassAsync(10);
             pair.ShouldHoldNothing();

@@ -64,6 +64,24 @@ public sealed class LargeLoadTests : IAsyncDisposable
         ReservedBytes.ShouldBe(0);
     }
 
+    [Fact]
+    public void The_waiters_of_an_overdue_load_share_one_copy_of_the_stale_value() => VirtualOrigin.Run(
+        nodes: 1,
+        group => (group.TimeToLive, group.StaleIfError) = (TimeSpan.FromSeconds(1), TimeSpan.FromHours(1)),
+        async origin =>
+        {
+            origin.Respond = (_, _) => LoadResult.Found(_value.AsMemory(0, 100_000));
+            await origin[0].GetAsync("k");
+            await origin.PassAsync(2_000);
+            origin.Latency = _ => 8_000;
+
+            CacheEntry?[] entries =
+                await Task.WhenAll(Enumerable.Range(0, Waiters).Select(async _ => await origin[0].GetAsync("k")));
+
+            CacheEntry stale = entries.Select(entry => entry!.Value).DistinctBy(entry => entry.Bytes).Single();
+            (stale.IsStale, stale.Bytes.Span.SequenceEqual(_value.AsSpan(0, 100_000))).ShouldBe((true, true));
+        });
+
     private async Task<PeerReply[]> LoadAsync(LoadResult result, PeerReadOptions? options)
     {
         var header = new PeerHeader(0, 0, IsRedirected: false, NotAfter: 0, WaitMilliseconds: 2_900);

@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.Tests.Migration;
 using static Pinyon.Tests.Groups.Deployment;
 
@@ -91,6 +92,22 @@ public sealed class LeasedLoaderTests
 
         (await gets).Append(ChangingCluster.TextOf(batch[0].Entry)).ShouldAllBe(value => value == "loaded");
         _loads.ShouldBe(1);
+    });
+
+    [Fact]
+    public void A_caller_loads_a_key_itself_if_the_slow_value_of_another_has_vanished() => Run(async cluster =>
+    {
+        _loadMilliseconds = 4_000;
+        cluster.Transport.BeforeDelivery = async (_, request) =>
+        {
+            if (request is not { Operation: PeerOperation.Load, Items: [{ IsRepeated: true }] }) return;
+            await cluster.UsersOn('b').RemoveAsync(Keys[0]);
+        };
+
+        string?[] values = await Task.WhenAll("bc".Select(name => GetAsync(cluster, name)));
+
+        values.ShouldBe(["loaded", "loaded"]);
+        _loads.ShouldBe(2);
     });
 
     [Fact]

@@ -64,8 +64,13 @@ internal sealed class LeasedLoader(
 
     private async Task LoadAsync(RoutedRequest call, int[] missing, CancellationToken cancellationToken)
     {
+        Deadline first = call.Deadline;
         for (int attempt = 0; attempt < MaxAttempts && missing.Length > 0; attempt++)
         {
+            // The wait for another caller's load may have used up the request timeout. The copy shares the outcomes.
+            if (first.GetRemainingOf(Group.Options.LoadTimeout) == TimeSpan.Zero) break;
+            if (attempt > 0) call = call with { Deadline = router.CreateDeadline() };
+
             // Keys that no load has tried must not make their owners suspect the origin.
             if (call.Deadline.Remaining == TimeSpan.Zero) break;
 

@@ -1,5 +1,6 @@
 using System.Text;
 using Pinyon.Entries;
+using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Values;
 
@@ -12,6 +13,8 @@ namespace Pinyon.Loading;
 internal sealed class LoadResultStore(
     EntryReader reader, EntryWriter writer, ExpirationPolicy times, HybridClock clock, MonotonicTime time)
 {
+    private readonly SharedCopyTable _largeCopies = new(reader);
+
     /// <summary>Returns a new version that is higher than all versions issued so far.</summary>
     public ulong NextVersion() => clock.Next();
 
@@ -21,12 +24,12 @@ internal sealed class LoadResultStore(
     /// </summary>
     public LoadOutcome? Lookup(in CacheKey key)
     {
-        var buffer = new EntryBuffer(int.MaxValue);
+        var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
         reader.Read(key, ref buffer, out EntryHeader entry);
         reader.ApplyStaleIfError(key.Hash, ref entry);
         return entry.State switch
         {
-            EntryState.Found => ToOutcome(entry, buffer),
+            EntryState.Found => ToOutcome(key, entry, buffer),
             EntryState.NegativeHit => LoadOutcome.NotFound,
             _ => null,
         };
@@ -38,12 +41,12 @@ internal sealed class LoadResultStore(
     /// </summary>
     public LoadOutcome? LookupStale(in CacheKey key)
     {
-        var buffer = new EntryBuffer(int.MaxValue);
+        var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
         reader.Read(key, ref buffer, out EntryHeader entry);
-        if (entry.State is EntryState.Found) return ToOutcome(entry, buffer);
+        if (entry.State is EntryState.Found) return ToOutcome(key, entry, buffer);
         if (!entry.CacheStatus.IsStale) return null;
         CacheStatus status = entry.CacheStatus with { Kind = CacheStatusKind.StaleAfterLoad };
-        return ToOutcome(entry, buffer) with { CacheStatus = status };
+        return ToOutcome(key, entry, buffer) is { } stale ? stale with { CacheStatus = status } : null;
     }
 
     /// <summary>
@@ -120,14 +123,19 @@ internal sealed class LoadResultStore(
     public bool RemoveSuperseded(in CacheKey key, ulong version) =>
         writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer)).Status is WriteStatus.Removed;
 
-    private static LoadOutcome ToOutcome(in EntryHeader entry, in EntryBuffer buffer) =>
-        new(LoadStatus.Found, buffer.Value, entry.Flags, entry.Version, entry.TimeToLive, buffer.ContentType)
+    // Returns null if a large entry has been evicted since the lookup.
+    private LoadOutcome? ToOutcome(in CacheKey key, in EntryHeader entry, in EntryBuffer buffer)
+    {
+        ReadOnlyMemory<byte>? copy = buffer.IsTooLarge ? _largeCopies.GetValue(key, entry) : buffer.Value;
+        if (copy is not { } value) return null;
+        return new(LoadStatus.Found, value, entry.Flags, entry.Version, entry.TimeToLive, buffer.ContentType)
         {
             Type = entry.Type,
             CacheStatus = entry.CacheStatus,
             ETagVersion = entry.ETagVersion,
             IsRefreshDue = entry.IsRefreshDue,
         };
+    }
 
     // Only the origin that has issued a validator may be asked about it. Another one could confirm it by coincidence.
     private string? GetValidator(in EntryHeader entry, in EntryBuffer buffer)
