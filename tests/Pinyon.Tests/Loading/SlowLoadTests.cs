@@ -117,6 +117,24 @@ public sealed class SlowLoadTests
     });
 
     [Fact]
+    public void A_large_value_that_is_loaded_late_in_an_attempt_gets_a_whole_timeout_to_arrive() => Run(async cluster =>
+    {
+        cluster.Transport.BeforeReply = async (_, request) =>
+        {
+            if (request.Operation is not PeerOperation.Load) return;
+            await cluster.PassAsync(request.Items[0].IsRepeated ? 2_000 : 10);
+        };
+        Task<CacheEntry?> get = cluster.On('b').GetAsync(Key).AsTask();
+        await cluster.PassAsync(2_000);
+
+        _loader.Release(LoadResult.Found(new byte[100_000]) with { IsCacheable = false });
+
+        (await get).ShouldNotBeNull().Bytes.Length.ShouldBe(100_000);
+        cluster.Transport.GetRequestCount(cluster['a'].GetOwner(Key), PeerOperation.Load).ShouldBe(2);
+        _loader.Calls.Count.ShouldBe(1);
+    });
+
+    [Fact]
     public void A_write_during_a_slow_load_answers_the_waiting_caller_and_stays() => Run(async cluster =>
     {
         Task<CacheEntry?> get = cluster.On('b').GetAsync(Key).AsTask();

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Diagnostics;
+using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Values;
 
@@ -58,6 +59,12 @@ internal sealed class ReadThroughLoader(
     /// before its deadline even if a node is busy.
     /// </summary>
     private const double AnswerShare = 0.2;
+
+    /// <summary>
+    /// The part of a wait that must remain for sending a large value. With less, the caller is told to ask again, which
+    /// gives the transfer a whole request timeout.
+    /// </summary>
+    private const double TransferShare = 0.7;
 
     private readonly SuspendedWaiterTable _suspended = new(time);
     private readonly LoaderInvoker _loader = new(options, log, failures, tasks);
@@ -397,7 +404,8 @@ internal sealed class ReadThroughLoader(
     private async Task WaitAsync(FlightWaiter waiter, TimeSpan deadline, CancellationToken cancellationToken)
     {
         Flight flight = waiter.Flight!;
-        TimeSpan answerAt = deadline - (AnswerShare * (deadline - clock.PreciseNow));
+        TimeSpan timeout = deadline - clock.PreciseNow;
+        TimeSpan answerAt = deadline - (AnswerShare * timeout);
         try
         {
             if (!flight.IsCompleted && entries.IsRefreshDue(flight.Key))
@@ -413,8 +421,17 @@ internal sealed class ReadThroughLoader(
             // A load that is still queued gets the whole wait.
             if (waiter.CanAskAgain) await CompletesWithinAsync(answerAt - clock.PreciseNow);
             if (!IsSuspensible()) await CompletesWithinAsync(deadline - clock.PreciseNow);
-            if (flight.IsCompleted) waiter.Accept(await flight.Completion);
-            else GiveUp(entries.LookupStale(flight.Key));
+            if (!flight.IsCompleted)
+            {
+                GiveUp(entries.LookupStale(flight.Key));
+                return;
+            }
+
+            LoadOutcome? outcome = await flight.Completion;
+            bool isLarge = outcome is { Value.Length: > PeerResult.MaxInlineValueLength };
+            bool lacksTime = isLarge && deadline - clock.PreciseNow < TransferShare * timeout;
+            if (lacksTime && waiter.CanAskAgain) GiveUp(stale: null);
+            else waiter.Accept(outcome);
         }
         catch (OperationCanceledException) when (IsSlow(flight) && !flight.IsCompleted)
         {
@@ -427,8 +444,8 @@ internal sealed class ReadThroughLoader(
             RemoveWaiter(flight);
         }
 
-        ValueTask<bool> CompletesWithinAsync(TimeSpan timeout) => flight.Completion.CompletesWithinAsync(
-            timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, time, cancellationToken);
+        ValueTask<bool> CompletesWithinAsync(TimeSpan wait) => flight.Completion.CompletesWithinAsync(
+            wait > TimeSpan.Zero ? wait : TimeSpan.Zero, time, cancellationToken);
 
         bool IsSuspensible() => waiter.CanAskAgain && flight.Call is { HasStarted: true };
 

@@ -52,8 +52,8 @@ internal sealed class LoadRepeater(RoutedRequest call)
 
     private bool MayWaitFor(RunningLoad load, in Deadline first)
     {
-        // An owner waits for most of an attempt. If it answered at once, asking again would be a busy loop.
-        if (call.Deadline.Elapsed < call.Deadline.Remaining) return false;
+        // An owner waits for a good part of an attempt. If it answered at once, asking again would be a busy loop.
+        if (call.Deadline.Elapsed < call.Deadline.Remaining / 4) return false;
         return first.GetRemainingOf(TimeSpan.FromMilliseconds(load.TimeoutMilliseconds)) > TimeSpan.Zero;
     }
 }

@@ -193,8 +193,8 @@ internal enum PeerStatus : byte
     NeedsSequence,
 
     /// <summary>
-    /// The key's load has started, and outlasts the request. The result has a <see cref="RunningLoad"/>, with which the
-    /// sender asks again. A sender of protocol 3 gets <see cref="TimedOut"/> instead.
+    /// The key's load has started, and outlasts the request or leaves too little time to send a large value. The result
+    /// has a <see cref="RunningLoad"/>, with which the sender asks again. A sender of protocol 3 never gets it.
     /// </summary>
     LoadRunning,
 }
