@@ -63,7 +63,9 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
         Instance old = _instances[0];
         Instance current = _instances[1];
         await old.StartAsync(previous.Build);
-        await SendAsync(old, "PUT /items/row/1", "row");
+
+        // This route does not remove the item's key, so the load that follows is marked as one.
+        await SendAsync(old, "PUT /rows/row/1", "row");
         (await SendAsync(old, "GET /items/row", "row")).Text.ShouldBe("1");
         await RunSqlAsync("""UPDATE "Items" SET "Number" = 2""");
 
