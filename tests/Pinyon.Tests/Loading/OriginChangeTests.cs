@@ -47,8 +47,8 @@ public sealed class OriginChangeTests
             await RestartAsync(cluster, 'a', "ab", CreateGroup("green"));
             _result = LoadResult.Failed("down");
 
-        Task read = cluster.On('b').GetAsync(Key, TestContext.Current.CancellationToken).AsTask();
-        await Assert.ThrowsAsync<CacheException>(() => read);
+            Task read = cluster.On('b').GetAsync(Key, TestContext.Current.CancellationToken).AsTask();
+            await Assert.ThrowsAsync<CacheException>(() => read);
 
             _loads[^1].ShouldBe(("green", null));
             (await cluster.GetAsync('b', Key)).ShouldBeNull();
