@@ -156,6 +156,8 @@ internal static class ServerHost
             provider.GetRequiredService<PinyonNode>(), provider.GetRequiredService<ShutdownSignal>().Token));
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.RequestMemory);
+        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.ClientLoads);
+        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.Health.Threads);
         services.AddSingleton(provider => new RequestBodyReader(
             (int)options.MaxBodyBytes, GetRequestBodyBudget(options), time, provider.GetService<MemoryBudget>()));
         services.AddSingleton(provider =>

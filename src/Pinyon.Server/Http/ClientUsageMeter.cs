@@ -19,8 +19,8 @@ internal sealed class ClientUsageMeter(ClientLoadTable table, string protocol) :
     /// <summary>Adds middleware that gives each connection a meter as a feature.</summary>
     public static void Use(ListenOptions listen, string protocol) => listen.Use(next => async connection =>
     {
-        var node = listen.ApplicationServices.GetRequiredService<PinyonNode>();
-        using var meter = new ClientUsageMeter(node.Api.ClientLoads, protocol);
+        var table = listen.ApplicationServices.GetRequiredService<ClientLoadTable>();
+        using var meter = new ClientUsageMeter(table, protocol);
         connection.Features.Set(meter);
         await next(connection);
     });

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Options;
+using Pinyon.Reports;
 using Pinyon.Server.Http.Transport;
 
 namespace Pinyon.Server.Http.Limits;
@@ -87,7 +88,7 @@ internal static class ConnectionLimitSetup
     {
         if (!IoThreadListenerFactory.IsEnabled) return services.GetRequiredService<SocketTransportFactory>();
 
-        services.GetRequiredService<PinyonNode>().Api.Health.Threads.Watch(IoThreadGroup.Http);
+        services.GetRequiredService<StuckThreadMonitor>().Watch(IoThreadGroup.Http);
         return new IoThreadListenerFactory(
             services.GetRequiredService<IOptions<SocketTransportOptions>>().Value,
             services.GetRequiredService<IMemoryPoolFactory<byte>>(),
