@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 
@@ -30,6 +31,13 @@ internal sealed class HandshakeQueue(Requester requester, TimeProvider time)
     private HeldRequest? TryHold(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         bool dependsOnVersion = PreviousProtocol.Changes(request);
+
+        // A write does not await every invalidation, so its caller may reuse the key's memory meanwhile.
+        if (request.Operation is PeerOperation.Invalidate)
+        {
+            request = request with { Items = [.. request.Items.Select(item => item with { Key = item.Key.Copy() })] };
+        }
+
         var held = new HeldRequest(requester, request, Deadline.After(timeout, time), cancellationToken);
         using (_lock.Enter())
         {
@@ -71,6 +79,7 @@ internal sealed class HandshakeQueue(Requester requester, TimeProvider time)
         }
 
         /// <summary>Passes the request to the requester once. An overdue request fails there.</summary>
+        [SuppressMessage("Reliability", "CA2012", Justification = "WaitAsync awaits the stored task, once.")]
         public void Send(bool isOverdue)
         {
             if (Interlocked.Exchange(ref _isTaken, true)) return;

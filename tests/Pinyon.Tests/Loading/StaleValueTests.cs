@@ -277,7 +277,11 @@ public sealed class StaleValueTests
         (owner.Gets, owner.Hits, owner.StaleAnswers).ShouldBe((4, 0, 2));
         owner.Loader.ShouldBe(new LoaderStatistics
         {
-            Found = 1, NotModified = 1, Failed = 1, Bytes = 3, Duration = TimeSpan.FromMilliseconds(100 * _loads),
+            Found = 1,
+            NotModified = 1,
+            Failed = 1,
+            Bytes = 3,
+            Duration = TimeSpan.FromMilliseconds(100 * _loads),
         });
     });
 
