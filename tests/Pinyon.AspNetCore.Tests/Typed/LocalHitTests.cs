@@ -5,6 +5,7 @@ using Pinyon.Testing;
 namespace Pinyon.AspNetCore.Tests.Typed;
 
 /// <summary>Tests that typed groups serve hits from local memory, and never an outdated object.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class LocalHitTests
 {
     private const int KeyCount = 12;
@@ -27,9 +28,9 @@ public sealed class LocalHitTests
             int freeHits = 0;
             for (int i = 0; i < 100; i++)
             {
-                long before = GC.GetAllocatedBytesForCurrentThread();
+                long before = Allocations.OnThisThread();
                 ValueTask<Row?> hit = rows.GetAsync(id);
-                if (GC.GetAllocatedBytesForCurrentThread() == before && hit.IsCompleted) freeHits++;
+                if (Allocations.OnThisThread() == before && hit.IsCompleted) freeHits++;
                 (await hit).ShouldBeSameAs(held);
             }
 
