@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -59,9 +60,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
         where T1 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
-            new(loader(key, Get<T1>(scope), token)));
+            new(loader(key, Get<T1>(scope, keyed[^2]), token)));
     }
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
@@ -77,9 +78,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where T1 : notnull
         where T2 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
-            new(loader(key, Get<T1>(scope), Get<T2>(scope), token)));
+            new(loader(key, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token)));
     }
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
@@ -96,9 +97,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where T2 : notnull
         where T3 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
-            new(loader(key, Get<T1>(scope), Get<T2>(scope), Get<T3>(scope), token)));
+            new(loader(key, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token)));
     }
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
@@ -127,9 +128,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
         where T1 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
-            loader(key, Get<T1>(scope), token));
+            loader(key, Get<T1>(scope, keyed[^2]), token));
     }
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
@@ -144,9 +145,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where T1 : notnull
         where T2 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
-            loader(key, Get<T1>(scope), Get<T2>(scope), token));
+            loader(key, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token));
     }
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
@@ -162,9 +163,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where T2 : notnull
         where T3 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
-            loader(key, Get<T1>(scope), Get<T2>(scope), Get<T3>(scope), token));
+            loader(key, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token));
     }
 
     /// <summary>
@@ -203,9 +204,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
         where T1 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
-            loader(keys, Get<T1>(scope), token));
+            loader(keys, Get<T1>(scope, keyed[^2]), token));
     }
 
     /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
@@ -219,9 +220,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where T1 : notnull
         where T2 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
-            loader(keys, Get<T1>(scope), Get<T2>(scope), token));
+            loader(keys, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token));
     }
 
     /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
@@ -236,9 +237,9 @@ public static class PinyonBuilderTypedGroupExtensions
         where T2 : notnull
         where T3 : notnull
     {
-        ArgumentNullException.ThrowIfNull(loader);
+        object?[] keyed = GetServiceKeys(loader);
         return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
-            loader(keys, Get<T1>(scope), Get<T2>(scope), Get<T3>(scope), token));
+            loader(keys, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token));
     }
 
     /// <summary>
@@ -279,7 +280,7 @@ public static class PinyonBuilderTypedGroupExtensions
         static async ValueTask<LoadedObject<T>[]> LoadAsync(
             string[] keys, IServiceProvider scope, CancellationToken cancellationToken)
         {
-            TLoader loader = Get<TLoader>(scope);
+            TLoader loader = scope.GetRequiredService<TLoader>();
             T? value = await loader.LoadAsync(keys[0], cancellationToken);
             return [new(value, new() { Tags = value is null ? null : loader.GetTags(keys[0], value) })];
         }
@@ -304,8 +305,16 @@ public static class PinyonBuilderTypedGroupExtensions
         return builder;
     }
 
-    private static T Get<T>(IServiceProvider scope)
-        where T : notnull => scope.GetRequiredService<T>();
+    // Index the result from its end, because the delegate of an extension method hides the first parameter.
+    private static object?[] GetServiceKeys(Delegate loader)
+    {
+        ArgumentNullException.ThrowIfNull(loader);
+        return Array.ConvertAll(
+            loader.Method.GetParameters(), static each => each.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key);
+    }
+
+    private static T Get<T>(IServiceProvider scope, object? key)
+        where T : notnull => key is null ? scope.GetRequiredService<T>() : scope.GetRequiredKeyedService<T>(key);
 
     private static PinyonBuilder AddSingle<TKey, TValue>(
         PinyonBuilder builder,

@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Operations;
 
@@ -15,6 +17,7 @@ public sealed class LoaderFreshnessTests
     private readonly FakeTimeProvider _clock = new();
     private Func<Task> _afterQuery = static () => Task.CompletedTask;
     private int _loads;
+    private int _factoryRuns;
 
     public static TheoryData<string> Routes =>
         ["typed", "batch", "bytes", "entry of typed", "entry of bytes", "loader of typed", "loader of entry"];
@@ -112,6 +115,51 @@ public sealed class LoaderFreshnessTests
         (await ReadAsync(shop, "typed")).ShouldBe(0);
     }
 
+    [Fact]
+    public async Task A_group_that_has_opted_out_limits_no_entry_while_it_keeps_its_earlier_tracking()
+    {
+        await using Shop shop = await StartAsync(instances: 1, group => group.IgnoreDependencies = true);
+        await ReadAsync(shop, "typed");
+        shop.Get<PinyonNode>().GetGroup("typed").Api.Options.Tracking = DependencyTracking.Entries;
+
+        for (int i = 0; i < 2; i++) await ReadCountedAsync(shop, "typed", id: 99);
+
+        _factoryRuns.ShouldBe(1);
+    }
+
+    [Theory]
+    [InlineData("typed")]
+    [InlineData("bytes")]
+    public async Task A_notice_names_the_group_that_keeps_an_entry_from_being_cached(string route)
+    {
+        await using Shop shop = await StartAsync();
+
+        for (int i = 0; i < 2; i++) await ReadCountedAsync(shop, route, id: 99);
+
+        _factoryRuns.ShouldBe(2);
+        string message =
+            shop.Get<DependencyReporter>().Counts.Single(each => each.Key.Cause is "loader_group").Key.Message;
+        message.ShouldContain($"'{route}'");
+        message.ShouldContain("IgnoreDependencies");
+    }
+
+    [Fact]
+    public async Task A_replayed_removal_of_loaded_values_removes_the_entries_that_were_built_from_their_group()
+    {
+        await using Shop shop = await StartAsync();
+        await using (ShopContext db = shop.Open()) await SetPriceAsync(db, id: 1, cents: 7);
+        await ReadAsync(shop, "typed");
+        for (int i = 0; i < 2; i++) await ReadCountedAsync(shop, "typed", id: 1);
+        _factoryRuns.ShouldBe(1);
+        CacheGroup[] groups = [shop.Get<PinyonNode>().GetGroup("typed"), shop.Get<PinyonNode>().GetGroup("hybrid")];
+
+        groups[0].Api.Removals.RemoveTagLater("failed");
+        await Wait.UntilAsync(() => !groups.Any(group => group.Api.Removals.HasPending));
+
+        await ReadCountedAsync(shop, "typed", id: 1);
+        _factoryRuns.ShouldBe(2);
+    }
+
     [Theory]
     [InlineData("bytes", "provisional", 0, true)]
     [InlineData("bytes", "provisional", Day, true)]
@@ -166,6 +214,16 @@ public sealed class LoaderFreshnessTests
             _ => await GetGroup(services, route).GetAsync(id, Token) ?? Missing,
         };
     }
+
+    private ValueTask<int> ReadCountedAsync(Shop shop, string route, int id) =>
+        shop.Get<HybridCache>().GetOrCreateAsync(
+            $"counted:{id}",
+            async _ =>
+            {
+                Interlocked.Increment(ref _factoryRuns);
+                return await ReadAsync(shop, route, id);
+            },
+            cancellationToken: Token);
 
     private static ITypedGroup<int, int?> GetGroup(IServiceProvider services, string name) =>
         services.GetRequiredKeyedService<ITypedGroup<int, int?>>(name);

@@ -30,4 +30,7 @@ internal enum NoticeEffect
 
     /// <summary>Results live only briefly, because their source is unknown or not accounted for.</summary>
     ShortLives,
+
+    /// <summary>A result was not cached, but the callers that waited for it have received it.</summary>
+    NotStored,
 }

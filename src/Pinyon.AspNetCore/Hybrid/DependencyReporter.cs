@@ -54,6 +54,7 @@ internal sealed class DependencyReporter(IMeterFactory meters, ILoggerFactory lo
         key = HybridEventReporter.Sanitize(key);
         if (notice.Effect is NoticeEffect.NotCached) HybridCacheLog.UnshareableValue(_logger, key, notice.Message);
         else if (notice.Effect is NoticeEffect.ShortLives) HybridCacheLog.ShortLivedValue(_logger, key, notice.Message);
+        else if (notice.Effect is NoticeEffect.NotStored) HybridCacheLog.UnstoredValue(_logger, key, notice.Message);
         else HybridCacheLog.ImpreciseValue(_logger, key, notice.Message);
     }
 

@@ -58,6 +58,10 @@ internal static partial class HybridCacheLog
     public static partial void UnshareableValue(ILogger logger, string key, string reason);
 
     [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
+        "The result for '{Key}' was not cached. {Reason} This message appears once for each group.")]
+    public static partial void UnstoredValue(ILogger logger, string key, string reason);
+
+    [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
         "Every change to its database invalidates the result for '{Key}'. {Reason} This message appears once.")]
     public static partial void ImpreciseValue(ILogger logger, string key, string reason);
 

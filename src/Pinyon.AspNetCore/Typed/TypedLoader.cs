@@ -106,5 +106,6 @@ internal delegate ValueTask<LoadedObject<TValue>[]> ObjectLoader<TKey, TValue>(
 /// <param name="Options">The lifetime and the tags that follow from the object.</param>
 internal readonly record struct LoadedObject<TValue>(TValue? Value, TypedEntryOptions Options)
 {
-    public bool IsCacheable => Options.TimeToLive is null or { Ticks: > 0 };
+    public bool IsCacheable => Options.TimeToLive is null or { Ticks: > 0 }
+        || Options.TimeToLive == Timeout.InfiniteTimeSpan;
 }

@@ -15,6 +15,9 @@ namespace Pinyon.AspNetCore.Typed;
 internal sealed class TypedReader<TKey, TValue> : IDisposable
     where TKey : notnull
 {
+    /// <summary>The most loads that run at once in place of replies that a pending removal may affect.</summary>
+    private const int MaxSubstituteLoads = 16;
+
     private static readonly PinyonEntryOptions EntryOptions = new();
 
     private readonly CacheGroup _group;
@@ -23,6 +26,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private readonly L1Sweeper _sweeper;
     private readonly KeyFormat<TKey> _keyFormat;
     private readonly ValueCodec<TValue> _codec;
+    private int _substituteLoads;
 
     public TypedReader(CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, long maxLocalBytes)
     {
@@ -40,9 +44,6 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
     /// <summary>The group's loader, or null if it has none.</summary>
     public TypedLoader<TKey, TValue>? Loader { private get; init; }
-
-    /// <summary>Whether a commit has failed to remove its tags, so that owners may still have old entries.</summary>
-    private bool BypassesOwners => _group.Api.Removals.HasPending;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ValueTask<TValue?> GetAsync(TKey key, bool loads, CancellationToken cancellationToken)
@@ -72,15 +73,15 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
         // 2. Ask each owner for its keys.
         CacheKey[] requested = [.. missing.Select(static each => each.Read.Call.Key)];
-        (L2Result Result, CacheException? Error)[]? replies =
-            BypassesOwners ? null : await _l2.LoadManyAsync(requested, _l1.CanStore(0), cancellationToken);
+        (L2Result Result, CacheException? Error)[] replies =
+            await _l2.LoadManyAsync(requested, _l1.CanStore(0), cancellationToken);
         foreach ((int position, (int index, Read read)) in missing.Index())
         {
-            results[index] = new() { Key = read.Key, Error = replies?[position].Error };
+            results[index] = new() { Key = read.Key, Error = replies[position].Error };
             if (results[index].Error is not null) continue;
             try
             {
-                TValue? value = await CompleteAsync(read, replies?[position].Result, cancellationToken);
+                TValue? value = await CompleteAsync(read, replies[position].Result, cancellationToken);
                 results[index] = results[index] with { Value = value };
             }
             catch (CacheException error)
@@ -138,8 +139,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
         Read read = BeginRead(key, loads, nested);
         var request = new L2Request(read.Call.Key, IsForL1: _l1.CanStore(0)) { Loads = loads };
-        L2Result? reply = BypassesOwners ? null : await _l2.ReadAsync(request, cancellationToken);
-        return await CompleteAsync(read, reply, cancellationToken);
+        return await CompleteAsync(read, await _l2.ReadAsync(request, cancellationToken), cancellationToken);
     }
 
     private Read BeginRead(TKey key, bool loads, LoadedValueRead? nested)
@@ -148,13 +148,29 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         return new Read(key, new HybridCall(text, text, EntryOptions, Tags: null), loads, _l2.EntryTime.Now, nested);
     }
 
-    /// <summary>Returns the object in an owner's reply, which is null if the owner was not asked.</summary>
-    private ValueTask<TValue?> CompleteAsync(in Read read, in L2Result? reply, CancellationToken cancellationToken)
+    /// <summary>Returns the object in an owner's reply.</summary>
+    private ValueTask<TValue?> CompleteAsync(in Read read, in L2Result reply, CancellationToken cancellationToken)
     {
         _l1.Remove(_l1.Find(read.Call.KeyText));
-        if (reply is { Entry: null }) return default;
-        if (reply is { Entry: { } entry } found && CheckType(entry)) return new(Deserialize(read, found, entry));
-        return read.Loads && Loader is not null ? ReloadAsync(read, reply?.Entry, cancellationToken) : default;
+        if (reply.Rejection is { } error && Loader is not null) return SubstituteAsync(read, error, cancellationToken);
+        if (reply.Entry is not { } entry) return default;
+        if (reply.Rejection is not null) throw reply.Rejection;
+        if (CheckType(entry)) return new(Deserialize(read, reply, entry));
+        return read.Loads && Loader is not null ? ReloadAsync(read, entry, cancellationToken) : default;
+    }
+
+    // Fails instead of waiting for a turn, because a loader may read its own group.
+    private async ValueTask<TValue?> SubstituteAsync(Read read, CacheException rejection, CancellationToken token)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _substituteLoads) > MaxSubstituteLoads) throw rejection;
+            return await ReloadAsync(read, unusable: null, token);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _substituteLoads);
+        }
     }
 
     private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
@@ -186,7 +202,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         return false;
     }
 
-    /// <summary>Loads an object whose entry cannot be used, or is unknown.</summary>
+    /// <summary>Loads an object whose entry cannot be used. It is stored only in place of a given entry.</summary>
     private async ValueTask<TValue?> ReloadAsync(Read read, CacheEntry? unusable, CancellationToken cancellationToken)
     {
         // 1. Remove an entry of another type, so that the key's owner loads the key once for all callers.
@@ -202,7 +218,6 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         // 2. The owner loads another type, or objects without an equal copy, so load the object on this node.
         LoadedObject<TValue> loaded = await Loader!.LoadObjectAsync(read.Key, cancellationToken);
         if (loaded.Value is not { } original) return default;
-        TimeSpan? timeToLive = loaded.Options.TimeToLive ?? _group.Api.Options.LoadedTimeToLive;
         ReadOnlyMemory<byte> bytes = _codec.ToBytes(original);
         CheckedCopy<TValue> copy = _codec.Copy(original, bytes);
         if (copy.Loss is { } loss)
@@ -215,6 +230,9 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         bool mayHaveTags = loaded.Options.Tags is [_, ..] || LoadedValueRead.IsTracked(_group.Api.Options);
         if (unusable is { } old && loaded.IsCacheable && !mayHaveTags)
         {
+            // A write cannot ask for no limit, so it leaves the lifetime to the group.
+            TimeSpan? timeToLive = loaded.Options.TimeToLive ?? _group.Api.Options.LoadedTimeToLive;
+            if (timeToLive == Timeout.InfiniteTimeSpan) timeToLive = null;
             var value = new CacheValue(bytes, _codec.TypeId, timeToLive) { ContentType = _codec.Shape.MediaType };
             var isUnchanged = WriteCondition.IfVersion(old.Version);
             await TryUpdateAsync(_group.TrySetAsync(key, value, isUnchanged, cancellationToken));

@@ -146,6 +146,16 @@ internal sealed class DependentCaches(IServiceProvider services)
             foreach (CacheGroup group in groups.Keys.Except(known)) group.Api.Removals.RemoveTagLater(databaseTag);
         }
 
+        // Until this replay, other instances could build entries from the loaded values that it concerns. Groups with
+        // loaders are left out, because their replays would cause each other without end.
+        if (_ownLoaded.Contains(replayed))
+        {
+            foreach (CacheGroup entries in Select(groups, DependencyTracking.Entries).Except(_ownLoaded))
+            {
+                entries.Api.Removals.RemoveTagLater(DependentPages.GetCacheTag(replayed));
+            }
+        }
+
         // Until this replay, other instances could render pages from the entries that it concerns.
         if (!groups.GetValueOrDefault(replayed).HasFlag(DependencyTracking.Entries)) return;
         foreach (CacheGroup pages in Select(groups, DependencyTracking.Pages).Where(pages => pages != replayed))

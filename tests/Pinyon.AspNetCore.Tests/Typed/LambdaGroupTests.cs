@@ -157,7 +157,7 @@ public sealed class LambdaGroupTests
                 string owner = cluster.Nodes[0].GetGroup("trees").GetOwner("1").Name;
                 foreach (VirtualNode node in cluster.Nodes)
                 {
-                    var error = await Should.ThrowAsync<CacheException>(() => Trees(node).GetAsync(1).AsTask());
+                    var error = await Assert.ThrowsAsync<CacheException>(() => Trees(node).GetAsync(1).AsTask());
 
                     error.Failure.ShouldBe(CacheFailure.LoadFailed);
                     error.Message.ShouldContain("System.IO.IOException: The origin is offline.");
@@ -193,6 +193,90 @@ public sealed class LambdaGroupTests
 
             trees.ShouldAllBe(tree => tree == new Tree(1));
             _loads.ShouldBe([1]);
+        });
+
+    [Fact]
+    public void A_loader_receives_keyed_services() => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => pinyon
+            .AddGroup("trees", (
+                int id,
+                [FromKeyedServices("oak")] Tree oak,
+                Tree plain,
+                [FromKeyedServices("elm")] Tree elm,
+                CancellationToken _) => Task.FromResult(new Tree(id + oak.Id + (2 * plain.Id) + (3 * elm.Id))))
+            .Services.AddKeyedSingleton("oak", new Tree(10)).AddSingleton(new Tree(100))
+            .AddKeyedSingleton("elm", new Tree(1000)),
+        async cluster => (await Trees(cluster.Nodes[0]).GetAsync(4)).ShouldBe(new Tree(3214)));
+
+    [Fact]
+    public void An_infinite_lifetime_is_no_limit() => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => pinyon.AddGroup(
+            "trees",
+            (int id, CancellationToken _) => Task.FromResult(Load(id)),
+            group => group.TimeToLive = TimeSpan.FromSeconds(1),
+            (_, _) => new() { TimeToLive = Timeout.InfiniteTimeSpan }),
+        async cluster =>
+        {
+            await Trees(cluster.Nodes[0]).GetAsync(1);
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+
+            (await Trees(cluster.Nodes[0]).GetAsync(1)).ShouldBe(new Tree(1));
+            _loads.ShouldBe([1]);
+        });
+
+    [Fact]
+    public void A_pending_removal_rejects_only_the_entries_that_it_may_affect() => VirtualCluster.Run(
+        nodes: 2,
+        pinyon => pinyon.AddGroup("trees", (int id, CancellationToken _) => Task.FromResult(Load(id))),
+        async cluster =>
+        {
+            ITypedGroup<int, Tree> trees = Trees(cluster.Nodes[0]);
+            var removals = cluster.Nodes[0].GetGroup("trees").Api.Removals;
+            EventHandler fail = static (_, _) => throw new IOException("The removal stays pending.");
+            removals.TagsReplayed += fail;
+            removals.RemoveTagLater("old");
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+
+            int[] ids = [.. Enumerable.Range(1, 8)];
+            foreach (int id in ids)
+            {
+                await trees.SetAsync(id, new Tree(-id));
+                await trees.SetAsync(100 + id, new Tree(-id), new() { Tags = ["old"] });
+            }
+
+            (await trees.GetManyAsync(ids[..4])).Select(each => each.Value?.Id).ShouldBe([-1, -2, -3, -4]);
+            foreach (int id in ids) (await trees.GetAsync(id)).ShouldBe(new Tree(-id));
+            _loads.ShouldBeEmpty();
+            foreach (int id in ids) (await trees.GetAsync(100 + id)).ShouldBe(new Tree(100 + id));
+            (await trees.GetAsync(50)).ShouldBe(new Tree(50));
+            removals.HasPending.ShouldBeTrue();
+            removals.TagsReplayed -= fail;
+        });
+
+    [Fact]
+    public void Only_a_few_callers_load_for_themselves_while_a_removal_is_pending() => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => pinyon.AddGroup("trees", async (int id, TimeProvider time, CancellationToken token) =>
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(100), time, token);
+            return Load(id);
+        }),
+        async cluster =>
+        {
+            var removals = cluster.Nodes[0].GetGroup("trees").Api.Removals;
+            EventHandler fail = static (_, _) => throw new IOException("The removal stays pending.");
+            removals.TagsReplayed += fail;
+            removals.RemoveTagLater("old");
+
+            Task<Tree?>[] reads =
+                [.. Enumerable.Range(0, 40).Select(_ => Trees(cluster.Nodes[0]).GetAsync(1).AsTask())];
+
+            var error = await Assert.ThrowsAsync<CacheException>(() => Task.WhenAll(reads));
+            error.Failure.ShouldBe(CacheFailure.OwnerUnreachable);
+            (reads.Count(read => read.IsCompletedSuccessfully), _loads.Count).ShouldBe((16, 17));
+            removals.TagsReplayed -= fail;
         });
 
     private static ITypedGroup<int, Tree> Trees(VirtualNode node) => node.Get<ITypedGroup<int, Tree>>();

@@ -14,7 +14,10 @@ internal sealed class DependentPages(CacheGroup group)
     public CacheGroup Group => group;
 
     /// <summary>Returns the tag of all pages that have read an entry of one <c>HybridCache</c>.</summary>
-    public static string GetCacheTag(CacheGroup cache) => KeyNormalizer.ToTag($"pinyon:{cache.Api.Options.Name}");
+    public static string GetCacheTag(CacheGroup cache) => GetCacheTag(cache.Api.Options);
+
+    /// <summary>Returns the tag of the pages, and for a group with a loader also the entries, that read it.</summary>
+    public static string GetCacheTag(GroupOptions cache) => KeyNormalizer.ToTag($"pinyon:{cache.Name}");
 
     /// <summary>Waits for the removal of entries, and then removes the tags from the pages.</summary>
     /// <param name="entries">The removal of the entries. If it fails, the pages' removal is left to its replay.</param>

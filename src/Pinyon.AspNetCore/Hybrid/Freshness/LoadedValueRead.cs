@@ -11,17 +11,20 @@ namespace Pinyon.AspNetCore.Hybrid.Freshness;
 /// entry's tags and expiration. The result is not cached unless the read is completed with a value, because a reader
 /// learns neither the tags nor the age of a "not found".
 /// </summary>
-internal sealed class LoadedValueRead(EntryDependencies reader)
+internal sealed class LoadedValueRead(EntryDependencies reader, GroupOptions group)
 {
     private readonly long _startedAt = reader.Now;
-    private readonly EntryDependencies.PendingRead _pending = reader.BeginRead(Dependency.Uncacheable);
+    private readonly EntryDependencies.PendingRead _pending =
+        reader.BeginRead(Dependency.Uncacheable with { Notice = CreateNotice(group) });
 
-    /// <summary>Returns whether commits remove tags from a group.</summary>
-    public static bool IsTracked(GroupOptions group) => group.Tracking is not DependencyTracking.None;
+    /// <summary>Returns whether commits remove tags from a group that has not opted out.</summary>
+    /// <remarks>A group that has opted out keeps its tracking while it has entries.</remarks>
+    public static bool IsTracked(GroupOptions group) =>
+        group is { Tracking: not DependencyTracking.None, IgnoreDependencies: false };
 
     /// <summary>Returns the read that begins now, or null if nothing can inherit from it.</summary>
     public static LoadedValueRead? Begin(GroupOptions group) =>
-        FactoryScope.Dependencies is { } reader && IsTracked(group) ? new(reader) : null;
+        FactoryScope.Dependencies is { } reader && IsTracked(group) ? new(reader, group) : null;
 
     /// <summary>Completes a read of bytes.</summary>
     public void Complete(CacheEntry? found)
@@ -50,6 +53,9 @@ internal sealed class LoadedValueRead(EntryDependencies reader)
             _ => [.. TagList.Decode(tags).Select(static tag => Encoding.UTF8.GetString(tag.Span))],
         };
 
+        // The replay of a failed removal from the group removes this tag from entries and pages.
+        if (reader.Cache is not TrackedLoader) names = [.. names, DependentPages.GetCacheTag(group)];
+
         // An entry that expires within the bound is a seen source, like a query.
         long expiresAt = _startedAt + timeToLive;
         var reads = new TableReads(_startedAt, Stamps: []);
@@ -57,4 +63,11 @@ internal sealed class LoadedValueRead(EntryDependencies reader)
         _pending.Complete(new Dependency(names, expiresAt) { Reads = isBounded ? reads : null });
         if (value is not null) reader.AddNestedValue(value);
     }
+
+    private static DependencyNotice CreateNotice(GroupOptions group) => new(
+        NoticeEffect.NotStored,
+        "loader_group",
+        $"It read the group '{group.ShortName}', and found no fresh, cached value, or read bytes other than with "
+        + "GetAsync or GetIfPresentAsync, so the rows that it depends on are unknown. If the group's loader does not "
+        + "query the database, set the group's IgnoreDependencies.");
 }

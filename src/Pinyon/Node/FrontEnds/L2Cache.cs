@@ -149,15 +149,15 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);
-        PendingRemovals pending = GetPendingRemovals(operation);
+        PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
         if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
         if (!isStableLocalKey && call.ReadLease is null) changeToken = null;
         if (isStableLocalKey && call.ReadLease is null) result = router.LocalGroup.KeyReader.AddTags(key, result);
         changeToken?.Grant(result, call.ReadLease, sentAt, sentAtEntryTime);
-        if (FindPendingRemoval(pending, key, result, changeToken) is { } error) throw error;
-        return ToResult(result, changeToken);
+        (L2Result reply, CacheException? error) = CheckRemovals(operation, pending, key, result, changeToken);
+        return error is null ? reply : throw error;
     }
 
     private async ValueTask<L2Result> ReadInBatchAsync(LoadBatchMember batch, PeerItem item, CancellationToken token)
@@ -186,7 +186,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
             items, item => call.View.IsServing(item.Key.Slot) && nearCache?.IsWriteInProgress(item.Key) == false);
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);
-        PendingRemovals pending = GetPendingRemovals(operation);
+        PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
 
         ItemOutcome[] outcomes = await router.ExecuteBatchAsync(call, cancellationToken);
         var results = new (L2Result, CacheException?)[items.Length];
@@ -199,25 +199,32 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
                 result = router.LocalGroup.KeyReader.AddTags(items[i].Key, result);
             }
             changeToken?.Grant(result, readLeases[i], sentAt, sentAtEntryTime);
-            CacheException? error = FailureMapper.GetReadError(outcomes[i])
-                ?? FindPendingRemoval(pending, items[i].Key, result, changeToken);
-            results[i] = (ToResult(result, changeToken), error);
+            (L2Result reply, CacheException? error) =
+                CheckRemovals(operation, pending, items[i].Key, result, changeToken);
+            results[i] = (reply, FailureMapper.GetReadError(outcomes[i]) ?? error);
         }
 
         return results;
     }
 
-    private PendingRemovals GetPendingRemovals(PeerOperation operation) =>
-        operation is PeerOperation.Load ? PendingRemovals.None : router.LocalGroup.Invalidator.PendingRemovals;
-
-    private static CacheException? FindPendingRemoval(
-        PendingRemovals pending, in CacheKey key, in PeerResult result, EntryChangeToken? changeToken)
+    private static (L2Result Result, CacheException? Error) CheckRemovals(
+        PeerOperation operation,
+        PendingRemovals pending,
+        in CacheKey key,
+        in PeerResult result,
+        EntryChangeToken? changeToken)
     {
         // The owner sends an entry's tags only with the permission to cache the entry.
         byte[]? tags = result.NearCacheMilliseconds > 0 ? changeToken?.Tags : null;
-        return result.Status is not PeerStatus.NotFound && pending.MayAffect(key, tags)
-            ? new CacheException(CacheFailure.OwnerUnreachable, "The entry's failed removal has not been replayed yet.")
-            : null;
+        L2Result reply = ToResult(result, changeToken);
+        bool loads = operation is PeerOperation.Load;
+        if ((reply.Entry is null && !loads) || !pending.MayAffect(key, tags)) return (reply, null);
+
+        // No load may stand in for a hit with unknown tags, which can be a written value that no removal concerns.
+        var error =
+            new CacheException(CacheFailure.OwnerUnreachable, "The entry's failed removal has not been replayed yet.");
+        bool mayBeWritten = tags is null && reply.Entry is { Status: CacheEntryStatus.Hit or CacheEntryStatus.Stale };
+        return loads && !mayBeWritten ? (reply with { Rejection = error }, null) : (reply, error);
     }
 
     private static L2Result ToResult(in PeerResult result, EntryChangeToken? changeToken)
@@ -249,8 +256,8 @@ internal readonly record struct L2Request(CacheKey Key, bool IsForL1)
     public (ulong Version, uint Flags)? Copy { get; init; }
 
     /// <summary>
-    /// Whether the group's loader runs for a missing key. The caller must then check for pending removals itself,
-    /// because the tags of a loaded value are not reported.
+    /// Whether the group's loader runs for a missing key. The caller must then check the result's
+    /// <see cref="L2Result.Rejection"/>.
     /// </summary>
     public bool Loads { get; init; }
 
@@ -275,4 +282,10 @@ internal readonly record struct L2Result(
 {
     /// <summary>The token of the load lease that the reader must use or release, or 0 if none was granted.</summary>
     public ulong LoadLease { get; init; }
+
+    /// <summary>
+    /// The error to throw unless the reader loads the key itself, because a pending removal may apply to the result of
+    /// a read that <see cref="L2Request.Loads"/>. Null if the result is usable.
+    /// </summary>
+    public CacheException? Rejection { get; init; }
 }
