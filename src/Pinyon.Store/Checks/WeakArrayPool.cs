@@ -11,7 +11,7 @@ namespace Pinyon.Store.Checks;
 /// </remarks>
 internal sealed class WeakArrayPool : ArrayPool<byte>
 {
-    private const int MaxArrays = 64;
+    private const int MaxArrays = 48;
 
     /// <summary>A reused array exceeds the requested length by at most one part in this many.</summary>
     private const int ExcessDivisor = 8;

@@ -22,6 +22,7 @@ public sealed class ApprovedProtocolTests
     private static readonly string[] LocalFields =
     [
         "PeerItem.Stream", "PeerResult.Stream", "GroupAnnouncement.Repetition", "KeySnapshot.FullCount",
+        "PeerError.Exception",
     ];
 
     private static readonly Type[] MessageTypes =

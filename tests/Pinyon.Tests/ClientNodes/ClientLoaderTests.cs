@@ -71,7 +71,7 @@ public sealed class ClientLoaderTests
         string?[] values = await GetManyAsync(cluster, 'X', Keys);
 
         values.Count(value => value == "old").ShouldBe(Keys.Length - 1);
-        (cluster.Time.Elapsed - start).TotalSeconds.ShouldBeLessThanOrEqualTo(3);
+        (cluster.Time.Elapsed - start).ShouldBeLessThanOrEqualTo(Deployment.UsersWith().LoadTimeout);
         await Assert.ThrowsAsync<CacheException>(() => hanging);
     });
 
@@ -100,14 +100,16 @@ public sealed class ClientLoaderTests
         Task<string?> earlier = GetAsync(cluster, 'X');
         await cluster.PassAsync(10);
         cluster.SetLinks("X", "ab", InProcessLinkState.Up);
-        await Assert.ThrowsAsync<CacheException>(() => earlier);
+        await cluster.PassAsync(2_990);
 
         _result = Found("new");
         _loadMilliseconds = 100;
         await RemoveAsync(cluster, "key");
         if (!isConnected) await DisconnectAsync(cluster);
 
+        earlier.IsCompleted.ShouldBeFalse();
         await ShouldReadAsync(cluster, "X", "new");
+        (await earlier).ShouldBe("old");
     });
 
     [Theory]

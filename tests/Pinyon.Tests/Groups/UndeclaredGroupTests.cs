@@ -212,7 +212,8 @@ public sealed class UndeclaredGroupTests
     [Fact]
     public void Exchanged_settings_cover_every_shared_option_and_tolerate_invalid_values()
     {
-        string[] local = [nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader)];
+        string[] local =
+            [nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader), nameof(GroupOptions.IgnoreDependencies)];
         GroupSettings.Compared.Select(setting => setting.Name).Concat(local)
             .ShouldBe(typeof(GroupOptions).GetProperties().Select(property => property.Name), ignoreOrder: true);
 
