@@ -17,7 +17,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
         using System; using System.Collections.Generic; using System.IO;
         using System.Threading; using System.Threading.Tasks;
         using Microsoft.AspNetCore.Builder; using Microsoft.AspNetCore.Http;
-        using Microsoft.Extensions.DependencyInjection;
+        using Microsoft.Extensions.DependencyInjection; using Microsoft.Extensions.Logging;
         """;
 
     private static readonly MetadataReference[] References =
