@@ -110,6 +110,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 StartGate = new(isClient ? () => ConnectAsync(options.Start) : options.Start, options.TimeProvider)
                 {
                     IsClient = isClient,
+                    WaitsForJoin = !isClient && options.WaitForJoin,
                     Application = options.Application,
                     Logger = logger,
                 },

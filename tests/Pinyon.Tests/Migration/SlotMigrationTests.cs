@@ -29,7 +29,7 @@ public sealed class SlotMigrationTests
         });
 
     [Fact]
-    public void A_node_requests_no_slots_before_it_joins() => Run("a", async cluster =>
+    public void A_node_requests_no_slots_and_acknowledges_no_clear_before_it_joins() => Run("a", async cluster =>
     {
         (Member a, Member b) = (TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"));
         var list = new MutableMembership([b]);
@@ -42,6 +42,9 @@ public sealed class SlotMigrationTests
             TimeProvider = cluster.Time,
             WaitForJoin = true,
         });
+
+        Task clear = node.GetGroup(PinyonNodeOptions.DefaultGroup).ClearAsync(CancellationToken.None).AsTask();
+        (await Assert.ThrowsAsync<CacheException>(() => clear)).Failure.ShouldBe(CacheFailure.NotJoined);
 
         list.Set([a, b]); // the provider may now detect a name conflict
         await cluster.PassAsync(5_000);

@@ -60,6 +60,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         TimeSpan timeout = deadline.Remaining;
         await views.WaitForMembersAsync(timeout, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
+        if (views.LocalState.StartGate.IsBeforeJoin)
+        {
+            throw new CacheException(CacheFailure.NotJoined, "This node has not joined yet. Nothing was removed.");
+        }
 
         // Only the wait is cancelled. A broadcast that stopped between its steps would leave the members in different
         // states.

@@ -70,7 +70,7 @@ internal static class FailureMapper
         outcome.Error is not null ? outcome : outcome.Result.Status switch
         {
             PeerStatus.Moved or PeerStatus.TryAgain => Fail(
-                CacheFailure.OwnershipConflict, "The members do not agree on who owns the key. Nothing was changed."),
+                CacheFailure.OwnershipConflict, DescribeOwnershipConflict(outcome.Result.Owner)),
             PeerStatus.UpdateRefused => Fail(
                 CacheFailure.UpdateRefused,
                 "The update was not applied, because the key's owner is silent, or fewer members than the minimum "
@@ -137,6 +137,12 @@ internal static class FailureMapper
 
         bool wasRejected = exception is { IsReplyFailure: false, Failure: PeerFailure.TooLarge or PeerFailure.Busy };
         return wasRejected && item.Procedure is null;
+    }
+
+    private static string DescribeOwnershipConflict(Member? owner)
+    {
+        string named = owner is null ? "" : $" The last reply named {owner.Name} ({owner.Address}).";
+        return $"The members do not agree on who owns the key.{named} Nothing was changed.";
     }
 
     private static ItemOutcome Fail(CacheFailure failure, string message, Exception? cause = null) =>

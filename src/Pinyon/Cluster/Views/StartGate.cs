@@ -79,6 +79,12 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     /// <inheritdoc cref="NodeContext.IsClient"/>
     public bool IsClient { get; init; }
 
+    /// <inheritdoc cref="PinyonNodeOptions.WaitForJoin"/>
+    public bool WaitsForJoin { private get; init; }
+
+    /// <summary>Whether the node may not know its members yet. Only a gate without a start is open then.</summary>
+    public bool IsBeforeJoin => WaitsForJoin && OpenCount == 0;
+
     /// <summary>The lifetime of the application that embeds this node, or null if there is none.</summary>
     public ApplicationLifetime? Application { get; init; }
 
