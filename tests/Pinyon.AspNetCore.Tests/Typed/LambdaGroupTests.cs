@@ -157,7 +157,8 @@ public sealed class LambdaGroupTests
                 string owner = cluster.Nodes[0].GetGroup("trees").GetOwner("1").Name;
                 foreach (VirtualNode node in cluster.Nodes)
                 {
-                    var error = await Assert.ThrowsAsync<CacheException>(() => Trees(node).GetAsync(1).AsTask());
+                    Task read = Trees(node).GetAsync(1, CancellationToken.None).AsTask();
+                    var error = await Assert.ThrowsAsync<CacheException>(() => read);
 
                     error.Failure.ShouldBe(CacheFailure.LoadFailed);
                     error.Message.ShouldContain("System.IO.IOException: The origin is offline.");
