@@ -104,7 +104,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
         await Task.WhenAll(Keys(4).Select(key => peer.SendAsync(Set(key, value), LongTimeout, Token).AsTask()));
 
-        Owners.RequestsReceived.Statistics.PeakBytes.ShouldBeInRange(value.Length, value.Length + 100);
+        // The budget counts the pooled array of one message, which has the value and a few more bytes.
+        Owners.RequestsReceived.Statistics.PeakBytes.ShouldBe(ByteArrays.RoundUp(value.Length + 1));
         await ShouldBeEmptyAsync();
     }
 
