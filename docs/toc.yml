@@ -36,6 +36,8 @@
       href: concepts/failures.md
 - name: .NET
   items:
+    - name: Cache groups
+      href: dotnet/groups.md
     - name: HybridCache
       href: dotnet/hybridcache.md
     - name: EF Core
@@ -44,8 +46,6 @@
       href: dotnet/efcore-postgresql.md
     - name: EF Core's rules and limits
       href: dotnet/efcore-reference.md
-    - name: Cache groups
-      href: dotnet/groups.md
     - name: Connect the instances
       href: dotnet/connecting.md
     - name: Sessions, output caching and FusionCache
@@ -54,14 +54,14 @@
       href: dotnet/testing.md
 - name: Server
   items:
-    - name: Redis clients
-      href: server/redis.md
+    - name: Origins
+      href: server/origins.md
     - name: HTTP
       href: server/http.md
     - name: gRPC
       href: server/grpc.md
-    - name: Origins
-      href: server/origins.md
+    - name: Redis clients
+      href: server/redis.md
     - name: The pinyon command
       href: server/cli.md
 - name: Operate
