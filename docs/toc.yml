@@ -40,6 +40,8 @@
       href: dotnet/groups.md
     - name: HybridCache
       href: dotnet/hybridcache.md
+    - name: Cached types in detail
+      href: dotnet/hybridcache-reference.md
     - name: EF Core
       href: dotnet/efcore.md
     - name: EF Core with PostgreSQL
@@ -62,6 +64,8 @@
       href: server/grpc.md
     - name: Redis clients
       href: server/redis.md
+    - name: Redis differences in detail
+      href: server/redis-reference.md
     - name: The pinyon command
       href: server/cli.md
 - name: Operate
