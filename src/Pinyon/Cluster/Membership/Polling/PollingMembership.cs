@@ -218,11 +218,13 @@ internal abstract partial class PollingMembership
             }
 
             // Wait until the next regular poll, or until an early one is requested. Always wait at least
-            // MinPollInterval, so that frequent introductions cannot flood the DNS server.
+            // MinPollInterval, so that frequent introductions cannot flood the DNS server. A request in that time
+            // needs no thread of its own, because the poll continues on the timer's.
             var minDelay = Task.Delay(MinPollInterval, _time, _disposed.Token);
             TimeSpan interval = Current.Members.Length > 1 ? PollInterval : PollIntervalWhileAlone;
             Task regularDelay = _joined.Task.IsCompleted ? Task.Delay(interval, _time, _disposed.Token) : minDelay;
-            await Task.WhenAny(regularDelay, Task.WhenAll(minDelay, _pollRequested.Task));
+            await Task.WhenAny(minDelay);
+            await Task.WhenAny(regularDelay, _pollRequested.Task);
         }
     }
 
