@@ -45,6 +45,9 @@ internal sealed class IoThread : PinyonContext
     /// <summary>Whether the caller is one of several ready connections that this thread is running.</summary>
     public bool IsRunningSeveral => _readyCount > 1 && Current == this;
 
+    /// <summary>Whether this turn runs other connections or posted callbacks too. Call it only on this thread.</summary>
+    public bool HasOtherWork => _readyCount > 1 || !_posted.IsEmpty;
+
     /// <summary>The timestamp at which the current turn began, or 0 while the thread waits for its sockets.</summary>
     public long TurnStartedAt => Volatile.Read(ref _turnStartedAt);
 

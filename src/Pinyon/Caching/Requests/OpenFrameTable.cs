@@ -25,7 +25,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
 
     /// <summary>Whether other callers are likely to add items to this thread's frames.</summary>
     public static bool IsShared =>
-        IsInTurn && SynchronizationContext.Current is not IoThread { IsRunningSeveral: false };
+        IsInTurn && SynchronizationContext.Current is not IoThread { HasOtherWork: false };
 
     /// <summary>Appends a caller's batch to the open frame for its group, owner and operation.</summary>
     /// <remarks>After an exception, the batch is in no frame.</remarks>
