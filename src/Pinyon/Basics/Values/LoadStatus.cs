@@ -18,7 +18,4 @@ internal enum LoadStatus : byte
 
     /// <summary>The limit on concurrent loads did not let the load start in time.</summary>
     Busy,
-
-    /// <summary>The caller waited for another caller's load, whose result was private.</summary>
-    NotShared,
 }

@@ -116,7 +116,9 @@ internal sealed class LeasedLoadRunner(
         {
             lease.Batch?.Pause();
             LoadOutcome shared = await running;
-            return shared.CacheStatus.Kind is CacheStatusKind.Private ? await load() : shared;
+            bool isPrivate =
+                shared is FoundLoad { CacheStatus.Kind: CacheStatusKind.Private } or NotFoundLoad { IsPrivate: true };
+            return isPrivate ? await load() : shared;
         }
 
         LoadOutcome outcome = LoadOutcome.TimedOut;

@@ -39,7 +39,7 @@ internal sealed class LoadResultStore(
     /// Returns the value to serve when a load fails or times out, including an expired value within its stale-if-error
     /// period. Returns null if there is none.
     /// </summary>
-    public LoadOutcome? LookupStale(in CacheKey key)
+    public FoundLoad? LookupStale(in CacheKey key)
     {
         var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
         reader.Read(key, ref buffer, out EntryHeader entry);
@@ -124,11 +124,11 @@ internal sealed class LoadResultStore(
         writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer)).Status is WriteStatus.Removed;
 
     // Returns null if a large entry has been evicted since the lookup.
-    private LoadOutcome? ToOutcome(in CacheKey key, in EntryHeader entry, in EntryBuffer buffer)
+    private FoundLoad? ToOutcome(in CacheKey key, in EntryHeader entry, in EntryBuffer buffer)
     {
         ReadOnlyMemory<byte>? copy = buffer.IsTooLarge ? _largeCopies.GetValue(key, entry) : buffer.Value;
         if (copy is not { } value) return null;
-        return new(LoadStatus.Found, value, entry.Flags, entry.Version, entry.TimeToLive, buffer.ContentType)
+        return new(value, entry.Flags, entry.Version, entry.TimeToLive, buffer.ContentType)
         {
             Type = entry.Type,
             CacheStatus = entry.CacheStatus,

@@ -75,8 +75,8 @@ internal sealed class LoadedEntry
 
     /// <summary>Returns the outcome for the callers that waited for the load.</summary>
     public LoadOutcome ToOutcome(ulong version) => IsNegative
-        ? LoadOutcome.NotFound with { CacheStatus = new(StatusKind) }
-        : new LoadOutcome(LoadStatus.Found, Value.Bytes, Value.Flags, version, TimeToLive, Value.ContentType)
+        ? new NotFoundLoad(_isPrivate)
+        : new FoundLoad(Value.Bytes, Value.Flags, version, TimeToLive, Value.ContentType)
         {
             CacheStatus = new(StatusKind),
             ETagVersion = ETagVersion,

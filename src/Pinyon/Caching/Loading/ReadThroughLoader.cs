@@ -125,7 +125,8 @@ internal sealed class ReadThroughLoader(
         try
         {
             await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
-            counters.StaleAnswers.Add(waiters.Count(static waiter => waiter.Outcome is { CacheStatus.IsStale: true }));
+            counters.StaleAnswers.Add(
+                waiters.Count(static waiter => waiter.Outcome is FoundLoad { CacheStatus.IsStale: true }));
         }
         finally
         {
@@ -214,7 +215,7 @@ internal sealed class ReadThroughLoader(
             {
                 JoinOrStart(waiter, started);
                 if (waiter.Outcome is null) waiter.Flight!.Call?.ExtendDeadline(deadline);
-                else if (waiter.Outcome.IsRefreshDue) Refresh(waiter.Key);
+                else if (waiter.Outcome is FoundLoad { IsRefreshDue: true }) Refresh(waiter.Key);
             }
         }
         finally
@@ -428,7 +429,7 @@ internal sealed class ReadThroughLoader(
             }
 
             LoadOutcome? outcome = await flight.Completion;
-            bool isLarge = outcome is { Value.Length: > PeerResult.MaxInlineValueLength };
+            bool isLarge = outcome is FoundLoad { Value.Length: > PeerResult.MaxInlineValueLength };
             bool lacksTime = isLarge && deadline - clock.PreciseNow < TransferShare * timeout;
             if (lacksTime && waiter.CanAskAgain) GiveUp(stale: null);
             else waiter.Accept(outcome);
@@ -449,7 +450,7 @@ internal sealed class ReadThroughLoader(
 
         bool IsSuspensible() => waiter.CanAskAgain && flight.Call is { HasStarted: true };
 
-        void GiveUp(LoadOutcome? stale)
+        void GiveUp(FoundLoad? stale)
         {
             bool hasStarted = flight.Call is { HasStarted: true };
             bool isSuspended = stale is null && IsSuspensible();

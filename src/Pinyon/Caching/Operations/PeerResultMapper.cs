@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
@@ -25,23 +24,22 @@ internal static class PeerResultMapper
         };
     }
 
-    public static PeerResult ToResult(LoadOutcome outcome) => outcome.Status switch
+    public static PeerResult ToResult(LoadOutcome outcome) => outcome switch
     {
-        LoadStatus.Found =>
-            new PeerResult(PeerStatus.Found, outcome.Value, outcome.Flags, outcome.Version, outcome.TimeToLive)
-            {
-                Type = outcome.Type,
-                ContentType = outcome.ContentType,
-                CacheStatus = outcome.CacheStatus,
-                ETagVersion = outcome.ETagVersion,
-            },
-        LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),
-        LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed)
+        FoundLoad found => new PeerResult(PeerStatus.Found, found.Value, found.Flags, found.Version, found.TimeToLive)
         {
-            Detail = new PeerError(Encoding.UTF8.GetString(outcome.Value.Span)) { Exception = outcome.Error },
+            Type = found.Type,
+            ContentType = found.ContentType,
+            CacheStatus = found.CacheStatus,
+            ETagVersion = found.ETagVersion,
         },
-        LoadStatus.NotShared => new PeerResult(PeerStatus.NotShared),
-        LoadStatus.TimedOut => new PeerResult(PeerStatus.TimedOut),
-        _ => new PeerResult(PeerStatus.Busy),
+        NotFoundLoad => new PeerResult(PeerStatus.NotFound),
+        FailedLoad failed => new PeerResult(PeerStatus.LoadFailed)
+        {
+            Detail = new PeerError(failed.Message) { Exception = failed.Error },
+        },
+        UnsharedLoad => new PeerResult(PeerStatus.NotShared),
+        TimedOutLoad => new PeerResult(PeerStatus.TimedOut),
+        BusyLoad => new PeerResult(PeerStatus.Busy),
     };
 }

@@ -27,7 +27,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     private const int MaxBatchValueBytes = 1 << 20;
 
     /// <summary>The reservation for each large loaded value that replies share.</summary>
-    private readonly ConditionalWeakTable<LoadOutcome, SharedReservation> _reservations = [];
+    private readonly ConditionalWeakTable<FoundLoad, SharedReservation> _reservations = [];
 
     /// <summary>
     /// Looks up the requested keys, loads the missing keys if the request is a load, and returns the results with the
@@ -181,7 +181,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
         PeerItem item = request.Items[index];
         LoadOutcome? outcome = waiter.Outcome;
-        if (outcome is { Status: LoadStatus.NotFound }) return CreateMiss(item);
+        if (outcome is NotFoundLoad) return CreateMiss(item);
         if (outcome is not null) return PeerResultMapper.ToResult(outcome).Trim(item.ReadOptions);
         node.Counters.Redirects.Add(1);
         return views.Current.CreateRedirect(item.Key.Slot, request.Header);
@@ -204,7 +204,8 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         }
 
         if (caller.Budget is not { } budget) return BudgetReservation.None;
-        SharedReservation shared = _reservations.GetValue(outcome!, loaded => new(budget, loaded.Value.Length));
+        SharedReservation shared =
+            _reservations.GetValue((FoundLoad)outcome!, loaded => new(budget, loaded.Value.Length));
         return await shared.JoinAsync(request.BudgetTimeout);
     }
 
