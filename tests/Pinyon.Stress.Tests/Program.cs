@@ -1,3 +1,4 @@
+using Pinyon.Stress.Tests.Typed;
 using Xunit.Runner.InProc.SystemConsole;
 
 namespace Pinyon.Stress.Tests;
@@ -11,6 +12,7 @@ internal static class Program
         [StoreFailureTests.FailedWriteCommand] => StoreFailureTests.RunFailedWrite(),
         [ServerMemoryTests.StayFullCommand] => ServerMemoryTests.RunWithHeapThatStaysFull(),
         [StallTests.BlockIoThreadCommand] => StallTests.RunWithBlockedIoThreadAsync().GetAwaiter().GetResult(),
+        [RowApplication.Command, .. var settings] => RowApplication.RunAsync(settings).GetAwaiter().GetResult(),
         _ => ConsoleRunner.Run(arguments).GetAwaiter().GetResult(),
     };
 
