@@ -144,6 +144,24 @@ public sealed class OutputCacheTests : IAsyncLifetime
             (await pages.GetAsync("page", default)).ShouldBeNull();
         }));
 
+    [Fact]
+    public async Task The_replay_of_a_removal_of_loaded_values_removes_the_pages_that_have_read_their_group()
+    {
+        await StartAsync(
+            async _ => (await _shop.Get<ITypedGroup<int, int?>>().GetAsync(1))!.Value,
+            register: pinyon => pinyon.AddGroup("prices", async (int _, ShopContext db, CancellationToken _) =>
+                (int?)await QueryPriceAsync(db)));
+        await SetPriceAsync(1, 7);
+        await _shop.Get<ITypedGroup<int, int?>>().GetAsync(1);
+        (await GetAsync(), await GetAsync(), _renderings).ShouldBe((7, 7, 1));
+        CacheGroup[] groups = [.. ((string[])["prices", "hybrid", "output"]).Select(_shop.Get<PinyonNode>().GetGroup)];
+
+        groups[0].Api.Removals.RemoveTagLater("failed");
+        foreach (CacheGroup group in groups) await Wait.UntilAsync(() => !group.Api.Removals.HasPending);
+
+        (await GetAsync(), await GetAsync(), _renderings).ShouldBe((7, 7, 2));
+    }
+
     private static async Task<int> QueryPriceAsync(ShopContext db) => (await db.Products.FindAsync(1))!.Cents;
 
     private async Task<int> GetAsync() => int.Parse(await _client.GetStringAsync("/page"));
@@ -157,7 +175,8 @@ public sealed class OutputCacheTests : IAsyncLifetime
     private async Task StartAsync(
         Func<ShopContext, Task<int>> render,
         Action<OutputCachePolicyBuilder>? configure = null,
-        bool hasHybridCache = true)
+        bool hasHybridCache = true,
+        Action<PinyonBuilder>? register = null)
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(["--environment=Development"]);
         builder.WebHost.UseUrls("http://127.0.0.1:0");
@@ -167,6 +186,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
         PinyonBuilder pinyon = builder.AddPinyon(options => options.ClusterName = $"pages-{Guid.NewGuid():N}")
             .AddOutputCache().AddEntityFrameworkCore<ShopContext>();
         if (hasHybridCache) pinyon.AddHybridCache();
+        register?.Invoke(pinyon);
 
         WebApplication app = builder.Build();
         _shop.Instances.Add(app);

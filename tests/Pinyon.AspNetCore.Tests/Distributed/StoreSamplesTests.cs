@@ -45,12 +45,17 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_group_in_the_README_loads_the_keys_that_its_database_has()
+    public async Task The_group_in_the_README_loads_a_key_once_for_both_instances()
     {
         await StartAsync(Compile("README.md", 0));
 
         for (int i = 0; i < 2; i++) (await GetAsync(i, "/Tom")).ShouldBe("630");
         (await _client.GetAsync(UrlOf(1) + "/Ann", Token)).StatusCode.ShouldBe(HttpStatusCode.NotFound);
+
+        // An instance writes its log in the background, and has finished when it exits.
+        foreach (RunningProcess process in _processes) Signals.SendTerminate(process.Id);
+        foreach (RunningProcess process in _processes) await process.ExitAsync(Token);
+        _processes.Sum(process => process.Output.AsSpan().Count("Loading Tom")).ShouldBe(1);
     }
 
     [Fact]

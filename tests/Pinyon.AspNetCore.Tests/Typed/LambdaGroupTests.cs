@@ -227,6 +227,30 @@ public sealed class LambdaGroupTests
             _loads.ShouldBe([1]);
         });
 
+    // The owner runs the group's last loader, so a reader of the other type loads and stores its own object.
+    [Theory]
+    [InlineData("entry")]
+    [InlineData("group")]
+    public void An_object_with_an_infinite_lifetime_replaces_an_entry_of_another_type(string source) =>
+        VirtualCluster.Run(
+            nodes: 2,
+            pinyon => pinyon
+                .AddGroup(
+                    "trees",
+                    (int id, CancellationToken _) => Task.FromResult(Load(id)),
+                    group => group.TimeToLive = Timeout.InfiniteTimeSpan,
+                    (_, _) => new() { TimeToLive = source is "entry" ? Timeout.InfiniteTimeSpan : null })
+                .AddGroup("trees", (int id, CancellationToken _) => Task.FromResult<List<int>>([id])),
+            async cluster =>
+            {
+                (await Trees(cluster.Nodes[0]).GetAsync(1)).ShouldBe(new Tree(1));
+                await cluster.AdvanceAsync(TimeSpan.FromSeconds(61));
+
+                (await Trees(cluster.Nodes[1]).GetIfPresentAsync(1)).ShouldBe(new Tree(1));
+                (await cluster.Nodes[1].GetGroup("trees").GetIfPresentAsync("1"))!.Value.TimeToLive.ShouldBeNull();
+                _loads.ShouldBe([1]);
+            });
+
     [Fact]
     public void A_pending_removal_rejects_only_the_entries_that_it_may_affect() => VirtualCluster.Run(
         nodes: 2,
