@@ -1,5 +1,3 @@
-using System.Net.Http.Json;
-
 namespace Pinyon.Stress.Tests.Typed;
 
 /// <summary>The process of one <see cref="RowApplication"/>, and its HTTP client.</summary>

@@ -1,7 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Values;
 
 namespace Pinyon.Operations;
 
