@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 using Pinyon.Invalidation;
 using Pinyon.Loading;
@@ -202,15 +203,12 @@ public sealed class CacheGroup : ICacheGroup
         using var scope = CallerContext.Leave();
         try
         {
-            if (Router.Local.TrySetPlain(key, value, out SetOutcome outcome))
+            if (!Router.Local.TrySetPlain(key, value, out SetOutcome outcome))
             {
-                return outcome.Error is { } refusal ? ValueTask.FromException(refusal) : default;
+                return SetItemAsync(key, value, cancellationToken);
             }
 
-            // An async method would allocate a second task for a write that waits.
-            PeerItem item = ItemMapper.ToItem(key, value);
-            ValueTask<PeerResult> write = Router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
-            return write.IsCompletedSuccessfully ? default : new ValueTask(write.AsTask());
+            return outcome.Error is { } refusal ? ValueTask.FromException(refusal) : default;
         }
         catch (Exception error)
         {
@@ -442,11 +440,24 @@ public sealed class CacheGroup : ICacheGroup
         return _explainer.ExplainAsync(key, cancellationToken);
     }
 
+    // Not inlined, so that a plain set does not clear the stack space of an item. An async method would allocate a
+    // second task for a write that waits.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ValueTask SetItemAsync(in CacheKey key, in CacheValue value, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key, value);
+        ValueTask<PeerResult> write = Router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
+        return write.IsCompletedSuccessfully ? default : new ValueTask(write.AsTask());
+    }
+
     private ValueTask<CacheEntry?> ReadAsync(in CacheKey key, bool load, CancellationToken cancellationToken)
     {
-        return _beginRead?.Invoke() is { } complete
-            ? ObserveAsync(_getter.GetAsync(key, load, streams: false, options: null, cancellationToken), complete)
-            : _getter.GetAsync(key, load, streams: false, options: null, cancellationToken);
+        if (_beginRead?.Invoke() is not { } complete)
+        {
+            return _getter.GetAsync(key, load, streams: false, options: null, cancellationToken);
+        }
+
+        return ObserveAsync(_getter.GetAsync(key, load, streams: false, options: null, cancellationToken), complete);
 
         static async ValueTask<CacheEntry?> ObserveAsync(ValueTask<CacheEntry?> read, Action<CacheEntry?> complete)
         {

@@ -119,9 +119,12 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     /// Returns this key with the <see cref="Slot"/> that it has in a group. Call it wherever a key enters a group: from
     /// a caller, from another member or from the store.
     /// </summary>
-    internal CacheKey WithSlot(SlotMapping mapping) => mapping.Source == _slotSource && !mapping.HasOneSlot
-        ? this
-        : new(Bytes, Hash, mapping.GetSlot(Bytes.Span), mapping.Source);
+    internal CacheKey WithSlot(SlotMapping mapping) => new(Bytes, Hash, GetSlot(mapping), mapping.Source);
+
+    /// <summary>Returns the <see cref="Slot"/> of <see cref="WithSlot"/>, without copying the key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    internal int GetSlot(SlotMapping mapping) =>
+        mapping.Source == _slotSource && !mapping.HasOneSlot ? _slot : mapping.GetSlot(Bytes.Span);
 
     /// <summary>
     /// Returns this key with its own copy of the bytes and the same <see cref="Slot"/>. The copy does not retain the

@@ -44,7 +44,12 @@ internal sealed class AtomicUpdateSender(RequestRouter router)
 
     public async ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken)
     {
-        PeerResult result = await router.ExecuteAsync(PeerOperation.Touch, ItemMapper.ToItem(key), cancellationToken);
+        ItemMapper.ThrowIfEmpty(key);
+        if (!router.Local.TryTouch(key, out PeerResult result))
+        {
+            result = await router.ExecuteAsync(PeerOperation.Touch, new PeerItem(key), cancellationToken);
+        }
+
         if (result.Status is PeerStatus.NotFound) return null;
 
         PeerEntryMetadata metadata =

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using Pinyon.Entries;
 using Pinyon.Messages;
@@ -108,6 +109,7 @@ internal static class ItemMapper
         };
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static CacheEntry ToEntry(in EntryHeader entry, in EntryBuffer buffer) =>
         new()
         {
@@ -138,6 +140,7 @@ internal static class ItemMapper
     /// Converts a remaining time in milliseconds to a <see cref="TimeSpan"/>. Zero means "no expiration" and becomes
     /// null; a time that is too long is capped at <see cref="TimeSpan.MaxValue"/>.
     /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static TimeSpan? ToTimeSpan(long milliseconds) => milliseconds switch
     {
         0 => null,

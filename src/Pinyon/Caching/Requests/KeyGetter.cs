@@ -22,13 +22,15 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     /// <param name="options">The bytes that the owner may omit; see <see cref="CacheEntry.OmittedLength"/>.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     public ValueTask<CacheEntry?> GetAsync(
-        CacheKey key, bool load, bool streams, PeerReadOptions? options, CancellationToken cancellationToken)
+        in CacheKey key, bool load, bool streams, PeerReadOptions? options, CancellationToken cancellationToken)
     {
         ItemMapper.ThrowIfEmpty(key);
-        key = key.WithSlot(_group.SlotMapping);
-        return node.Meter.StartRequest(load ? "get" : "get_if_present", _group.Name) is { } watch
-            ? watch.CompleteAsync(GetCoreAsync(key, load, streams, options, cancellationToken), ResultTags.ForEntry)
-            : GetCoreAsync(key, load, streams, options, cancellationToken);
+        if (node.Meter.StartRequest(load ? "get" : "get_if_present", _group.Name) is not { } watch)
+        {
+            return GetCoreAsync(key, load, streams, options, cancellationToken);
+        }
+
+        return watch.CompleteAsync(GetCoreAsync(key, load, streams, options, cancellationToken), ResultTags.ForEntry);
     }
 
     /// <summary>
@@ -49,10 +51,9 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     /// and is in this node's store or near cache.
     /// </summary>
     /// <returns>True if the key has a value.</returns>
-    public ValueTask<bool> CopyToAsync(CacheKey key, IBufferWriter<byte> destination, CancellationToken token)
+    public ValueTask<bool> CopyToAsync(in CacheKey key, IBufferWriter<byte> destination, CancellationToken token)
     {
         ItemMapper.ThrowIfEmpty(key);
-        key = key.WithSlot(_group.SlotMapping);
         return node.Meter.StartRequest("get", _group.Name) is { } watch
             ? watch.CompleteAsync(CopyToCoreAsync(key, destination, token), ResultTags.ForPresence)
             : CopyToCoreAsync(key, destination, token);
@@ -83,20 +84,24 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
         return router.Frames.SendAsync(operation, item, streams, static result => ItemMapper.ToEntry(result), token);
     }
 
-    private ValueTask<bool> CopyToCoreAsync(CacheKey key, IBufferWriter<byte> destination, CancellationToken token) =>
-        _local.CopyTo(key, destination) switch
-        {
-            LocalReadStatus.Hit => new(true),
-            LocalReadStatus.Miss => new(false),
-            LocalReadStatus.WrongType => ValueTask.FromException<bool>(FailureMapper.CreateWrongTypeException()),
-            _ => ValueCopier.CopyAsync(RequestAsync(new(key), load: true, streams: true, token), destination, token),
-        };
+    private ValueTask<bool> CopyToCoreAsync(in CacheKey key, IBufferWriter<byte> destination, CancellationToken token)
+    {
+        LocalReadStatus status = _local.CopyTo(_local.WithSlot(key), destination);
+        return status is LocalReadStatus.Hit ? new(true) : CompleteCopyAsync(status, key, destination, token);
+    }
+
+    // Not inlined, for the same reason as CompleteAsync.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ValueTask<bool> CompleteCopyAsync(
+        LocalReadStatus status, in CacheKey key, IBufferWriter<byte> destination, CancellationToken token) =>
+        ValueCopier.CopyAsync(
+            CompleteAsync(status, key, load: true, streams: true, options: null, token), destination, token);
 
     private ValueTask<CacheEntry?> GetCoreAsync(
         in CacheKey key, bool load, bool streams, PeerReadOptions? options, CancellationToken cancellationToken)
     {
         var buffer = new EntryBuffer(streams ? PeerResult.MaxInlineValueLength : int.MaxValue);
-        LocalReadStatus status = _local.Read(key, load, ref buffer, out EntryHeader entry);
+        LocalReadStatus status = _local.Read(_local.WithSlot(key), load, ref buffer, out EntryHeader entry);
         if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
         return CompleteAsync(status, key, load, streams, options, cancellationToken);
     }
@@ -128,6 +133,7 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
         {
             LocalReadStatus.Miss => default,
             LocalReadStatus.WrongType => ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException()),
-            _ => RequestAsync(new(key) { ReadOptions = options }, load, streams, cancellationToken),
+            _ => RequestAsync(
+                new(key.WithSlot(_group.SlotMapping)) { ReadOptions = options }, load, streams, cancellationToken),
         };
 }

@@ -50,6 +50,10 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     public CacheKey CreateKey(ReadOnlyMemory<byte> bytes, ulong hash) =>
         new(bytes, hash, GetSlot(bytes.Span), group.SlotMapping.Source);
 
+    /// <summary>Borrows a caller's key, and gives it the slot that it has in this group.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public KeySpan WithSlot(scoped in CacheKey key) => new(key.StoreKey, key.GetSlot(group.SlotMapping));
+
     /// <summary>Returns whether this node serves a slot at present.</summary>
     public bool Serves(int slot) => views.Current.IsServing(slot);
 
@@ -117,6 +121,17 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         return status;
     }
 
+    /// <summary>Resets the idle timer of a key's entry, if nothing has to be awaited or measured.</summary>
+    /// <returns>False if the call needs a request.</returns>
+    public bool TryTouch(in CacheKey key, out PeerResult result)
+    {
+        KeySpan slotted = WithSlot(key);
+        bool isLocal = IsOpen && !node.Meter.IsMeasuringRequests && group.KeyReader.CanReadNow(views.Current, slotted);
+        result = isLocal ? group.KeyReader.Touch(key.WithSlot(group.SlotMapping)) : default;
+        if (isLocal && node.RequestLog.IsEnabled) Log(PeerOperation.Touch, slotted);
+        return isLocal;
+    }
+
     /// <summary>Stores a value, if nothing has to be awaited.</summary>
     /// <param name="key">The key to write.</param>
     /// <param name="value">The value to store.</param>
@@ -135,7 +150,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
             and { Type: EntryType.String, TimeToLive: null or { Ticks: > 0 } };
         if (!isPlain || key.IsEmpty || node.Meter.IsMeasuringRequests) return false;
 
-        CacheKey slotted = key.WithSlot(group.SlotMapping);
+        KeySpan slotted = WithSlot(key);
         return !group.Replicas.MustWait(slotted.Slot)
             && TryStore(slotted, value.Bytes.Span, TimeMath.ToMilliseconds(value.TimeToLive), out outcome);
     }
