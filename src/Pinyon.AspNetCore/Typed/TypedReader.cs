@@ -4,13 +4,15 @@ using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.NearCaching;
 
 namespace Pinyon.AspNetCore.Typed;
 
 /// <summary>Reads the objects of a typed group from an in-process (L1) cache, or else from their owners.</summary>
 /// <remarks>
 /// As in <see cref="TieredReader"/>, an object is served only while its change token is valid. An owner grants no token
-/// with a value that it has just loaded, so an object enters L1 at its first hit.
+/// with a value that it has just loaded, so an object enters L1 at its first hit. So does a loader's "not found", which
+/// L1 holds as null.
 /// </remarks>
 internal sealed class TypedReader<TKey, TValue> : IDisposable
     where TKey : notnull
@@ -126,7 +128,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         long now = nested is null ? 0 : _l2.EntryTime.Now;
         if (!TryReadL1(key, out value, out L1Entry? entry)) return false;
 
-        nested?.Complete(entry!.ExpiresAt - now, entry.ChangeToken!.Tags, value);
+        if (value is not null) nested?.Complete(entry!.ExpiresAt - now, entry.ChangeToken!.Tags, value);
         return true;
     }
 
@@ -153,6 +155,12 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     {
         _l1.Remove(_l1.Find(read.Call.KeyText));
         if (reply.Rejection is { } error && Loader is not null) return SubstituteAsync(read, error, cancellationToken);
+        if (reply is { Entry: null, Rejection: null } && GetValidToken(reply) is { } token)
+        {
+            // The token ends with the owner's entry. This lifetime only lets the sweeper free the memory.
+            PutInL1(read, token, held: default, _group.Api.Options.NotFoundTimeToLive);
+        }
+
         if (reply.Entry is not { } entry) return default;
         if (reply.Rejection is not null) throw reply.Rejection;
         if (CheckType(entry)) return new(Deserialize(read, reply, entry));
@@ -176,7 +184,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
     {
         TValue value = _codec.Read(found.Bytes);
-        if (reply.ChangeToken is not { } token || !token.IsValid(_l2.Time.Now, _l2.EntryTime.Now))
+        if (GetValidToken(reply) is not { } token)
         {
             read.Nested?.Complete(found, tags: null, value);
             return value;
@@ -184,12 +192,20 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
         L1Value<TValue> held =
             value is null ? default : L1Value<TValue>.OfDeserialized(_codec, value, found.Bytes, mayCopy: true);
-        long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);
-        var entry = new TypedL1Entry<TValue>(read.Call, null, held, token.Tags.Length, read.SentAt, timeToLive);
-        entry.Confirm(token, isExpired: false);
-        _l1.Put(entry);
+        PutInL1(read, token, held, found.TimeToLive);
         read.Nested?.Complete(found, token.Tags, value);
         return value;
+    }
+
+    private EntryChangeToken? GetValidToken(in L2Result reply) =>
+        reply.ChangeToken is { } token && token.IsValid(_l2.Time.Now, _l2.EntryTime.Now) ? token : null;
+
+    private void PutInL1(in Read read, EntryChangeToken token, in L1Value<TValue> held, TimeSpan? timeToLive)
+    {
+        long milliseconds = TimeMath.ToMilliseconds(timeToLive);
+        var entry = new TypedL1Entry<TValue>(read.Call, null, held, token.Tags.Length, read.SentAt, milliseconds);
+        entry.Confirm(token, isExpired: false);
+        _l1.Put(entry);
     }
 
     /// <summary>Returns true if the entry has the group's type, and reports other types.</summary>

@@ -10,6 +10,9 @@ public sealed class LocalHitTests
 {
     private const int KeyCount = 12;
 
+    /// <summary>The version of a row that the origin does not have.</summary>
+    private const int Deleted = -2;
+
     private readonly ConcurrentDictionary<int, int> _origin = [];
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 12)];
@@ -36,6 +39,24 @@ public sealed class LocalHitTests
 
             freeHits.ShouldBeGreaterThan(90);
         }
+    });
+
+    [Fact]
+    public void A_missing_row_is_a_local_hit_until_its_entry_expires() => Run(async cluster =>
+    {
+        ITypedGroup<int, Row> rows = Rows(cluster.Nodes[0]);
+        int[] ids = [.. Enumerable.Range(0, KeyCount)];
+        foreach (int id in ids) _origin[id] = Deleted;
+        await rows.GetManyAsync(ids);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(4));
+        await rows.GetManyAsync(ids);
+        foreach (int id in ids) _origin[id] = Deleted + 1;
+
+        foreach (int id in ids) (await rows.GetAsync(id)).ShouldBeNull();
+        cluster.Nodes[0].GetGroup("rows").Api.L2.Counters.L1Hits.Value.ShouldBe(KeyCount);
+
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+        foreach (int id in ids) (await rows.GetAsync(id)).ShouldBe(new Row(Deleted + 1));
     });
 
     [Fact]
@@ -81,8 +102,9 @@ public sealed class LocalHitTests
                     await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(random.Next(3000)));
                     break;
                 default:
-                    _origin[id] = step;
-                    await AnnounceAsync(rows, id, way: random.Next(6));
+                    bool deletes = random.Next(3) == 0;
+                    _origin[id] = deletes ? Deleted : step;
+                    await AnnounceAsync(rows, id, way: random.Next(deletes ? 2 : 0, 6));
                     break;
             }
         }
@@ -95,6 +117,7 @@ public sealed class LocalHitTests
     {
         int[] ids = [.. Enumerable.Range(0, KeyCount)];
         VirtualNode[] nodes = [.. cluster.Nodes];
+        foreach (int id in ids[(KeyCount / 2)..]) _origin[id] = Deleted;
         for (int i = 0; i < 3; i++) await ShouldBeFreshAsync(nodes);
 
         if (failure is "kill") cluster.Kill(nodes[0]);
@@ -122,13 +145,14 @@ public sealed class LocalHitTests
 
     private static TypedEntryOptions GetOptions(int id) => new() { Tags = [$"tag{id % 3}"] };
 
-    // Tells the cache of a changed row in one of the ways that applications and other clients have.
+    // Tells the cache of a changed row in one of the ways that applications and other clients have. The first
+    // two are sets.
     private async Task AnnounceAsync(ITypedGroup<int, Row> rows, int id, int way)
     {
         var json = new CacheValue(Encoding.UTF8.GetBytes($$"""{"Version":{{_origin[id]}}}"""));
         await (way switch
         {
-            0 => rows.SetAsync(id, Find(id), GetOptions(id)).AsTask(),
+            0 => rows.SetAsync(id, Find(id)!, GetOptions(id)).AsTask(),
             1 => rows.Untyped.SetAsync($"{id}", json with { Tags = GetOptions(id).Tags }).AsTask(),
             2 => rows.RemoveAsync(id).AsTask(),
             3 => rows.RemoveByTagAsync($"tag{id % 3}").AsTask(),
@@ -137,7 +161,7 @@ public sealed class LocalHitTests
         });
     }
 
-    private Row Find(int id) => new(_origin.GetValueOrDefault(id));
+    private Row? Find(int id) => _origin.GetValueOrDefault(id) is not Deleted and var version ? new(version) : null;
 
     private void Run(Func<VirtualCluster, Task> test) => VirtualCluster.Run(
         nodes: 3,

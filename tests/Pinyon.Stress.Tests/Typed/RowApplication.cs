@@ -25,12 +25,11 @@ internal static class RowApplication
             Group,
             async (int id, CancellationToken token) =>
             {
-                var row = new Row(id, table[id]);
+                long number = table[id];
                 await Task.Delay(LoadDelay, TimeProvider.System, token);
-                return row;
+                return Row.IsDeletion(number) ? null : new Row(id, number);
             },
-            group => group.TimeToLive = Timeout.InfiniteTimeSpan,
-            (id, _) => GetOptions(id));
+            entryOptions: (id, _) => GetOptions(id) with { TimeToLive = Timeout.InfiniteTimeSpan });
 
         await using WebApplication app = builder.Build();
         app.UseDeveloperExceptionPage();

@@ -44,10 +44,12 @@ internal sealed class RowChecker(RowTable table)
         TimeSpan startedAt = Now;
         return rows =>
         {
-            rows.Select(row => row?.Id).ShouldBe(ids.Cast<int?>(), reader);
-            foreach ((Row? row, long expected) in rows.Zip(acknowledged))
+            rows.Length.ShouldBe(ids.Length, reader);
+            foreach ((int id, Row? found, long expected) in ids.Zip(rows, acknowledged))
             {
-                row!.Number.ShouldBeLessThanOrEqualTo(table[row.Id], reader);
+                Row row = found ?? new Row(id, Row.GetLastDeletion(table[id]));
+                row.Id.ShouldBe(id, reader);
+                row.Number.ShouldBeLessThanOrEqualTo(table[row.Id], reader);
                 if (row.Number < expected) _staleReads.Enqueue(new StaleRead(reader, row, expected, startedAt, Now));
             }
         };

@@ -31,5 +31,11 @@ internal sealed class RowTable : IDisposable
     public void Dispose() => _numbers.Dispose();
 }
 
-/// <summary>The cached object. Each write of a row increases its number.</summary>
-internal sealed record Row(int Id, long Number);
+/// <summary>The cached object. Each write of a row increases its number, and every fourth deletes it.</summary>
+internal sealed record Row(int Id, long Number)
+{
+    /// <summary>Returns the number of the last write up to a given one that has deleted its row.</summary>
+    public static long GetLastDeletion(long number) => number - (number % 4);
+
+    public static bool IsDeletion(long number) => GetLastDeletion(number) == number;
+}

@@ -93,7 +93,7 @@ public sealed class TypedFailureTests : IAsyncDisposable
     // The reads wait in the sockets, and so race with the instance's discovery that it was frozen.
     private async Task ReadAndThawAsync(RowInstance frozen)
     {
-        Task reads = Task.WhenAll(AllIds.Chunk(RowsPerRead).Select(ids => ReadAsync(frozen, "/rows", ids)));
+        var reads = Task.WhenAll(AllIds.Chunk(RowsPerRead).Select(ids => ReadAsync(frozen, "/rows", ids)));
         await Task.Delay(TimeSpan.FromMilliseconds(50), TimeProvider.System, Token);
         Signals.Thaw(frozen.ProcessId);
         await reads;
@@ -134,7 +134,9 @@ public sealed class TypedFailureTests : IAsyncDisposable
             await PauseAsync(random, maxMilliseconds: 400);
             var row = new Row(id, ++_table[id]);
             string set = $"/set/{id}/{row.Number}";
-            string path = random.GetItems([set, set, $"/remove/{id}", $"/remove/{id}", $"/remove-tag/{id}"], 1)[0];
+            string[] removals = [$"/remove/{id}", $"/remove/{id}", $"/remove-tag/{id}"];
+            string[] paths = Row.IsDeletion(row.Number) ? removals : [set, set, .. removals];
+            string path = paths[random.Next(paths.Length)];
             if (await GetWriter(id).TryWriteAsync(path)) _checker.RecordAcknowledged(row);
             else if (path == set) _checker.RecordSetInDoubt(row);
         }

@@ -317,10 +317,17 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
         bool isLoad = request.Operation is PeerOperation.Load;
         if (!isLoad || entry.State is EntryState.Found) return WithGrant(caller, item, read, isGranted);
+        if (!entry.IsMissing && item.IsForL1) return WithGrant(caller, item, DescribeNegative(entry), isGranted);
         if (!entry.IsMissing) return CreateMiss(item);
         if (group.HasLoader) return null;
         return CreateMiss(item) with { IsNotLoaded = true, CacheStatus = entry.CacheStatus };
     }
+
+    // An L1 cache may keep a loader's "not found" like a value, so it needs the version and the life of that entry.
+    private static PeerResult DescribeNegative(in EntryHeader entry) => new(PeerStatus.NotFound, Version: entry.Version)
+    {
+        NearCacheMilliseconds = (entry with { State = EntryState.Found }).GetCopyLifetime(),
+    };
 
     private PeerResult CreateMiss(in PeerItem item) =>
         new(PeerStatus.NotFound, Version: group.KeyReader.GetMissVersion(item.Key.Hash));
