@@ -5,7 +5,8 @@ using Microsoft.EntityFrameworkCore.Storage;
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>
-/// Runs random queries and changes on three instances. After each commit, every cached result must equal a fresh query.
+/// Runs random queries and changes on three instances. After each commit, every cached result must equal a fresh query,
+/// whether a factory or the loader of a typed group has cached it.
 /// </summary>
 [Collection(typeof(RunsAlone))]
 [Trait("Seeds", "many")]
@@ -13,6 +14,11 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
 {
     private static readonly (string Name, int Id)[] Reads =
         [.. Workload.Queries.Keys.SelectMany(name => Enumerable.Range(1, 3).Select(id => (name, id)))];
+
+    /// <summary>The reads that a typed group caches too: each query with one of its IDs, to limit the time.</summary>
+    private static readonly (string Name, int Id)[] TypedReads = [.. Reads.Where(read => read.Id == 1)];
+
+    private int _typedLoads;
 
     private enum Ending
     {
@@ -36,8 +42,7 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
     {
         // Entries do not age, so only a commit can explain a load, and no expiration can hide a missed removal.
         var clock = new FakeTimeProvider();
-        await using Shop shop = await Shop.StartAsync(
-            await databases.NewAsync(kind), 3, pinyon => pinyon.Services.AddSingleton<TimeProvider>(clock));
+        await using Shop shop = await StartAsync(await databases.NewAsync(kind), clock);
         var random = new Random(seed);
         (string Change, Ending Ending)[] steps =
         [
@@ -55,16 +60,16 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
         }
 
         // A cache that stores nothing would also be fresh.
-        int loads = shop.Loads;
+        (int, int) loads = (shop.Loads, _typedLoads);
         await ShouldBeFreshAsync(shop, "no change");
-        shop.Loads.ShouldBe(loads);
+        (shop.Loads, _typedLoads).ShouldBe(loads);
     }
 
     [Theory]
     [MemberData(nameof(Runs))]
     public async Task Every_cached_result_is_fresh_after_concurrent_commits_and_loads(DatabaseKind kind, int seed)
     {
-        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind), 3);
+        await using Shop shop = await StartAsync(await databases.NewAsync(kind));
         Random[] randoms = [.. Enumerable.Range(0, 6).Select(i => new Random((10 * seed) + i))];
         int commits = 0;
 
@@ -79,6 +84,7 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
                 while (!writers.IsCompleted)
                 {
                     await ReadPageAsync(shop, Reads[random.Next(Reads.Length)], random.Next(3));
+                    await ReadTypedAsync(shop, TypedReads[random.Next(TypedReads.Length)], random.Next(3));
                     await ReadCounterAsync(random.Next(3), random.Next(3));
                     await Task.Yield();
                 }
@@ -166,8 +172,7 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
     {
         var clock = new FakeTimeProvider();
         string? connection = await databases.NewAsync(kind);
-        await using Shop shop =
-            await Shop.StartAsync(connection, 3, pinyon => pinyon.Services.AddSingleton<TimeProvider>(clock));
+        await using Shop shop = await StartAsync(connection, clock);
         await shop.WaitForSlotsAsync();
         bool counts = kind is DatabaseKind.PostgreSql;
         if (counts) await AccountedShop.EndSessionsAsync(connection!);
@@ -227,6 +232,7 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
         using (new TransactionScope(TransactionScopeOption.Suppress, TransactionScopeAsyncFlowOption.Enabled))
         {
             foreach ((string Name, int Id) read in Reads) await ReadPageAsync(shop, read, random.Next(3));
+            foreach ((string Name, int Id) read in TypedReads) await ReadTypedAsync(shop, read, instance);
         }
 
         if (ending is Ending.AmbientCommit) ambient!.Complete();
@@ -256,6 +262,9 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
         await shop.Get<PinyonHybridCache>(instance)
             .GetOrCreateAsync($"page of {read}", async _ => await ReadAsync(shop, read, instance));
 
+    private static async Task<string> ReadTypedAsync(Shop shop, (string Name, int Id) read, int instance) =>
+        await shop.Get<ITypedGroup<int, string>>(instance).GetAsync(Array.IndexOf(TypedReads, read)) ?? "";
+
     private static async Task ShouldBeFreshAsync(Shop shop, string step)
     {
         foreach ((string Name, int Id) read in Reads)
@@ -266,7 +275,21 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
             {
                 (await ReadPageAsync(shop, read, instance)).ShouldBe(fresh, $"the page of {read} after {step}");
                 (await ReadAsync(shop, read, instance)).ShouldBe(fresh, $"{read} after {step}");
+                if (!TypedReads.Contains(read)) continue;
+                (await ReadTypedAsync(shop, read, instance)).ShouldBe(fresh, $"the loaded {read} after {step}");
             }
         }
     }
+
+    // A key of the typed group is the position of its query in TypedReads. An empty result is a "not found".
+    private Task<Shop> StartAsync(string? connection, TimeProvider? clock = null) =>
+        Shop.StartAsync(connection, 3, pinyon =>
+        {
+            if (clock is not null) pinyon.Services.AddSingleton(clock);
+            pinyon.AddGroup("reads", (int position, ShopContext db, CancellationToken _) =>
+            {
+                Interlocked.Increment(ref _typedLoads);
+                return Task.FromResult(Run(db, TypedReads[position]) is { Length: > 0 } result ? result : null);
+            });
+        });
 }
