@@ -18,6 +18,20 @@ internal sealed class Workload
     public static Workload Create<TKey, TResult>(TKey[] keys, Func<TKey, ValueTask<TResult>> operation) =>
         new((round, seed) => RunCallerAsync(keys, operation, round, seed));
 
+    /// <summary>Creates a workload of an operation without a result, such as a write.</summary>
+    public static Workload CreateWithoutResult<TKey>(TKey[] keys, Func<TKey, ValueTask> operation)
+    {
+        return Create(keys, key => ToResult(operation(key)));
+
+        static ValueTask<bool> ToResult(ValueTask call) => call.IsCompletedSuccessfully ? new(true) : WaitAsync(call);
+
+        static async ValueTask<bool> WaitAsync(ValueTask call)
+        {
+            await call;
+            return true;
+        }
+    }
+
     public async Task<Measurement> MeasureAsync(Round round)
     {
         long allocatedBefore = GC.GetTotalAllocatedBytes(precise: true);

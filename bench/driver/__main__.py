@@ -19,6 +19,7 @@ import dump
 import environment
 import eviction
 import failover
+import group_calls
 import hot
 import http_rows
 import http_servers
@@ -72,7 +73,7 @@ SECTIONS = {
     "outages": (outages.measure, ["redis-server"]),
     "quiet": (quiet.measure, ["redis-server", "unshare", "ip"]),
     "local": (speed.measure_local, ["go"]),
-    "groups": (speed.measure_groups, ["go"]),
+    "groups": (group_calls.measure, ["go"]),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
     "join": (join.measure, []),
@@ -169,7 +170,10 @@ def require(programs):
 
 
 def build_pinyon(names, plan):
-    if set(names) - HTTP_SECTIONS:
+    if names == ["groups"]:
+        progress("Building bench/Pinyon.Benchmarks")
+        builds.dotnet_build("bench/Pinyon.Benchmarks")
+    elif set(names) - HTTP_SECTIONS:
         builds.build_current()
     elif "http" in names and (plan.rivals is None or http_servers.KESTREL in plan.rivals):
         progress("Building the bare Kestrel")
@@ -191,7 +195,7 @@ def measure(names, plan, results_directory, root, build):
         names = [name for name in names if name != "eviction"]
     if build:
         build_pinyon(names, plan)
-    if {"peers", "local"} & set(names):
+    if {"peers", "local", "groups"} & set(names):
         builds.build_go(builds.GROUPCACHE)
     if HTTP_SECTIONS & set(names):
         builds.build_go(builds.LOAD)

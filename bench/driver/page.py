@@ -12,6 +12,7 @@ import contention
 import dependencies
 import dump
 import failover
+import group_calls
 import http_rows
 import http_speed
 import http_tables
@@ -672,10 +673,20 @@ def render_groups(page, data):
         Callers use random keys of a group on one of two nodes. A typed hit returns an immutable object, and half of its
         keys belong to the other node. The other calls use 100 bytes that the caller's node owns, without a replica.
         Pinyon copies those bytes, whereas the other caches store and return references. BitFaster's cache is its
-        `ConcurrentLfu`. groupcache has neither integer keys nor a set.""")
-    for rival in ("MemoryCache", "BitFaster", "groupcache"):
-        page.comparisons("Time", [compare(case, subjects, "time", rivals=[rival])
-                                  for case, subjects in data.items() if rival in subjects])
+        `ConcurrentLfu`. groupcache has neither integer keys nor a set. A caller passes a string or an integer, so
+        Pinyon's time includes encoding the key.""")
+    for rival in (group_calls.MEMORY_CACHE, "BitFaster", "groupcache"):
+        page.comparisons("CPU time", [compare(case, subjects, "cpu", rivals=[rival])
+                                      for case, subjects in data["main"].items() if rival in subjects])
+    page.prose(f"""
+        In the next table, one caller uses {group_calls.FEW_KEYS} keys, which its own node owns except in the first two
+        rows. The last {len(group_calls.CLUSTER_CALLS)} calls involve both nodes, and count the CPU time of both, but
+        only the caller's allocations.""")
+    alone = {call: data["main"][group_calls.name_case(call, group_calls.FEW_KEYS, threads=1)][PINYON]
+             for call in group_calls.MAIN_CALLS.values()}
+    page.table(["Call", "CPU time", "Allocated bytes"], [
+        [call, figure(samples, "cpu"), whole(statistics.median(per_round(samples, "allocated")))]
+        for call, samples in (alone | data["other"]).items()])
 
 
 def gap_closed(ratios, lru, optimum):

@@ -1,7 +1,5 @@
 """The sections that measure throughput and CPU time. Each returns {case: {subject: [sample per round]}}."""
 
-from itertools import product
-
 from builds import CURRENT, GROUPCACHE
 from processes import Processes, free_ports
 from rounds import interleave
@@ -86,26 +84,6 @@ def measure_local(plan):
         }
         return {case: interleave(plan, case, subjects, warmup=1.6, seconds=0.3, turns=5)
                 for case, subjects in cases.items()}
-
-
-def measure_groups(plan):
-    calls = {"int": "Typed hit, int key", "string": "Typed hit, string key", "get": "GetAsync of bytes",
-             "copy": "CopyToAsync", "set": "SetAsync of bytes"}
-    results = {}
-    for operation, call in calls.items():
-        with Processes() as processes:
-            workers = {
-                "Pinyon": processes.start_embedded_pair(CURRENT, "groups")[0],
-                "MemoryCache": processes.start_worker(CURRENT, "memorycache"),
-                "BitFaster": processes.start_worker(CURRENT, "bitfaster"),
-            }
-            if operation not in ("int", "set"):
-                workers["groupcache"] = start_groupcache_pair(processes)[1]
-            for keys, threads in product((100, 10_000), (1, 2)):
-                case = f"{call}, {keys:,} keys, {'one thread' if threads == 1 else 'two threads'}"
-                subjects = {name: worker.in_process(f"{operation}-{keys}", threads) for name, worker in workers.items()}
-                results[case] = interleave(plan, case, subjects, warmup=1.6, seconds=0.15, turns=3)
-    return results
 
 
 def start_groupcache_pair(processes):
