@@ -6,7 +6,7 @@ namespace Pinyon.Architecture.Tests;
 /// <summary>A file of the repository: its path relative to the root, with forward slashes, and its text.</summary>
 internal sealed class SourceFile
 {
-    private static readonly CSharpParseOptions Options = new(LanguageVersion.CSharp14);
+    private static readonly CSharpParseOptions Options = new(LanguageVersion.CSharp15);
 
     private readonly Lazy<string> _text;
     private readonly Lazy<SyntaxTree> _syntax;
