@@ -17,8 +17,8 @@ internal static class HealthCheck
                 $"{node.Name} is not ready. {node.NotReadyReason}",
                 node.Status switch
                 {
-                    "separated" => "Stop this node, and give each node a unique --name.",
-                    "waiting" => "Start the missing members, or correct the setting that this node names.",
+                    "separated" => "Give each node a unique --name, or stop one of the two nodes.",
+                    "waiting" => "Start or repair what this node waits for, or correct the setting that it names.",
                     "cut_off" => HealthProblem.GetFix(HealthProblem.CutOff),
                     _ => "Wait; 'pinyon members' shows the progress. The --migration-rate of the sending members "
                         + "limits the speed.",
