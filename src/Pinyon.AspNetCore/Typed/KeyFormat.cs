@@ -12,8 +12,8 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
     where TKey : notnull
 {
     /// <summary>Returns the format that the application has registered, or else the built-in one.</summary>
-    public static KeyFormat<TKey> Get(IServiceProvider services) =>
-        services.GetService<KeyFormat<TKey>>() ?? (KeyFormat<TKey>)CreateBuiltIn();
+    public static KeyFormat<TKey> Get(IServiceProvider services, string group) =>
+        services.GetService<KeyFormat<TKey>>() ?? (KeyFormat<TKey>)CreateBuiltIn(group);
 
     public string Format(TKey key) => key is null ? throw new ArgumentNullException(nameof(key)) : format(key);
 
@@ -37,7 +37,7 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
     /// <summary>Looks a key up in an L1 cache. The built-in formats allocate nothing.</summary>
     public virtual L1Entry? Find(L1Cache l1, TKey key) => l1.Find(Format(key));
 
-    private static object CreateBuiltIn() => default(TKey) switch
+    private static object CreateBuiltIn(string group) => default(TKey) switch
     {
         int => new SpanKeyFormat<int>(),
         long => new SpanKeyFormat<long>(),
@@ -52,8 +52,9 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
         Enum => CreateForEnum(),
         null when typeof(TKey) == typeof(string) => new KeyFormat<string>(static key => key, static text => text),
         _ => throw new InvalidOperationException(
-            $"A group cannot store keys of the type {typeof(TKey)} as text. Use a string, an integer, an enum, a Guid "
-            + $"or a DateOnly, or call AddKeyFormat<{typeof(TKey).Name}> with a formatter and a parser."),
+            $"The group '{group}' cannot store keys of the type {typeof(TKey)} as text. Use a string, an integer, an "
+            + "enum, a Guid or a DateOnly, or call AddKeyFormat with a formatter and a parser. The key is the loader's "
+            + "first parameter, and a loader that takes a list of keys needs AddBatchGroup."),
     };
 
     private static KeyFormat<TKey> CreateForEnum()

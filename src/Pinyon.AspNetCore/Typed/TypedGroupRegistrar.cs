@@ -46,10 +46,19 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         return _builder.AddGroup(_name, configure);
     }
 
-    /// <summary>Registers the group with a loader.</summary>
+    /// <summary>Registers the group with a loader, which replaces an earlier loader of the same types.</summary>
     public PinyonBuilder Add(ObjectLoader<TKey, TValue> load, bool loadsBatches, Action<GroupOptions>? configure)
     {
-        Services.AddKeyedSingleton(_serviceKey, (services, _) => new TypedLoader<TKey, TValue>(services, load));
+        // The other loader's "not found" would hide the values of this one.
+        if (Services.Any(IsLoaderOfOtherTypes))
+        {
+            throw new InvalidOperationException(
+                $"The group '{_name}' already has a loader with other types of keys or values. Give the group that "
+                + $"caches {typeof(TValue)} under keys of {typeof(TKey)} another name.");
+        }
+
+        Services.AddKeyedSingleton(_serviceKey, (services, _) =>
+            new TypedLoader<TKey, TValue>(services, GetKeyFormat(services), load));
         _builder.Options.Configure<IServiceProvider>((options, services) =>
         {
             var loader = services.GetRequiredKeyedService<TypedLoader<TKey, TValue>>(_serviceKey);
@@ -59,6 +68,12 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         });
         return Add(configure);
     }
+
+    private bool IsLoaderOfOtherTypes(ServiceDescriptor service) =>
+        _serviceKey.Equals(service.ServiceKey)
+        && service.ServiceType is { IsGenericType: true } type
+        && type.GetGenericTypeDefinition() == typeof(TypedLoader<,>)
+        && type != typeof(TypedLoader<TKey, TValue>);
 
     // Returns the service keys of all groups with these types.
     private string[] AddName()
@@ -91,12 +106,14 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
 
     private CacheGroup GetGroup(IServiceProvider services) => services.GetPinyonNode(_builder.Key).GetGroup(_name);
 
+    private KeyFormat<TKey> GetKeyFormat(IServiceProvider services) => KeyFormat<TKey>.Get(services, _name);
+
     private TypedReader<TKey, TValue> CreateReader(IServiceProvider services)
     {
         CacheGroup group = GetGroup(services);
         ValueCodec<TValue> codec = services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
         long maxLocalBytes = MemoryPlan.Embedded.L1Bytes / services.GetServices<TypedGroupName>().Count();
-        return new TypedReader<TKey, TValue>(group, KeyFormat<TKey>.Get(services), codec, maxLocalBytes)
+        return new TypedReader<TKey, TValue>(group, GetKeyFormat(services), codec, maxLocalBytes)
         {
             Loader = services.GetKeyedService<TypedLoader<TKey, TValue>>(_serviceKey),
             Mismatches = new TypeMismatchReporter(
@@ -109,7 +126,7 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
     private TypedGroup<TKey, TValue> CreateGroup(IServiceProvider services)
     {
         CacheGroup group = GetGroup(services);
-        var keyFormat = KeyFormat<TKey>.Get(services);
+        KeyFormat<TKey> keyFormat = GetKeyFormat(services);
         ValueCodec<TValue> codec = services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
         var reader = services.GetRequiredKeyedService<TypedReader<TKey, TValue>>(_serviceKey);
         return keyFormat is KeyFormat<string> textFormat && reader is TypedReader<string, TValue> textReader

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
@@ -8,12 +9,12 @@ namespace Pinyon.AspNetCore.Typed;
 
 /// <summary>Runs the application's loader of a typed group, each time in a new service scope.</summary>
 /// <param name="services">The application's services.</param>
+/// <param name="keyFormat">Parses the requested keys.</param>
 /// <param name="load">The application's loader.</param>
-internal sealed class TypedLoader<TKey, TValue>(IServiceProvider services, ObjectLoader<TKey, TValue> load)
+internal sealed class TypedLoader<TKey, TValue>(
+    IServiceProvider services, KeyFormat<TKey> keyFormat, ObjectLoader<TKey, TValue> load)
     where TKey : notnull
 {
-    private readonly KeyFormat<TKey> _keyFormat = KeyFormat<TKey>.Get(services);
-
     // Resolved on first use, because it needs the node's options, of which this loader is a part.
     private ValueCodec<TValue> Codec => field ??= services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
 
@@ -29,7 +30,7 @@ internal sealed class TypedLoader<TKey, TValue>(IServiceProvider services, Objec
         OrderedDictionary<int, TKey> valid = [];
         for (int i = 0; i < keys.Count; i++)
         {
-            if (_keyFormat.TryParse(keys[i].ToString(), out TKey? key)) valid.Add(i, key);
+            if (keyFormat.TryParse(keys[i].ToString(), out TKey? key)) valid.Add(i, key);
         }
 
         if (valid.Count == 0) return results;
@@ -83,7 +84,7 @@ internal sealed class TypedLoader<TKey, TValue>(IServiceProvider services, Objec
 
     private LoadResult Serialize(TValue value)
     {
-        ReadOnlyMemory<byte> bytes = Codec.ToBytes(value);
+        ReadOnlyMemory<byte> bytes = ToBytes(value);
         if (FactoryScope.Dependencies is { Cache: TrackedLoader } reads)
         {
             reads.Add(services.GetService<IValueInspector>()?.Inspect(value, reads) ?? Dependency.None);
@@ -94,6 +95,21 @@ internal sealed class TypedLoader<TKey, TValue>(IServiceProvider services, Objec
             Flags = Codec.Copy(value, bytes).Loss is null ? Codec.TypeId : TypeIdentifier.Unreadable,
             ContentType = Codec.Shape.MediaType,
         };
+    }
+
+    private ReadOnlyMemory<byte> ToBytes(TValue value)
+    {
+        try
+        {
+            return Codec.ToBytes(value);
+        }
+        catch (JsonException error)
+        {
+            throw new JsonException(
+                $"JSON cannot write the loaded {typeof(TValue)}. If it has a cycle, put [JsonIgnore] on the reference "
+                + $"to the parent, or select a record without that reference. {error.Message}",
+                error);
+        }
     }
 }
 

@@ -147,6 +147,14 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private Read BeginRead(TKey key, bool loads, LoadedValueRead? nested)
     {
         string text = _keyFormat.Format(key);
+        if (loads && Loader is not null && !_keyFormat.TryParse(text, out _))
+        {
+            throw new ArgumentException(
+                $"The group '{_group.Name}' cannot load this key, because the parser of AddKeyFormat does not restore "
+                + "it from its text. Escape the separators in the key's parts.",
+                nameof(key));
+        }
+
         return new Read(key, new HybridCall(text, text, EntryOptions, Tags: null), loads, _l2.EntryTime.Now, nested);
     }
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Serialization;
 using Pinyon.AspNetCore.Typed;
 using Pinyon.Testing;
 
@@ -60,13 +61,13 @@ public sealed class LambdaGroupTests
         Check(new DateOnly(2026, 2, 3), "2026-02-03", other: "02/03/2026");
         Check(DayOfWeek.Monday, "Monday", other: "1");
         Check(new Version(1, 2), "1.2", other: "1.02");
-        Should.Throw<InvalidOperationException>(() => KeyFormat<double>.Get(provider))
-            .Message.ShouldContain("AddKeyFormat<Double>");
+        Should.Throw<InvalidOperationException>(() => KeyFormat<double>.Get(provider, "rates"))
+            .Message.ShouldMatch("'rates'.*AddKeyFormat.*first parameter.*AddBatchGroup");
 
         void Check<TKey>(TKey key, string text, string other)
             where TKey : notnull
         {
-            var format = KeyFormat<TKey>.Get(provider);
+            var format = KeyFormat<TKey>.Get(provider, "trees");
             format.Format(key).ShouldBe(text);
             format.TryParse(text, out TKey? parsed).ShouldBeTrue();
             parsed.ShouldBe(key);
@@ -74,6 +75,61 @@ public sealed class LambdaGroupTests
             format.TryParse("?", out _).ShouldBeFalse();
         }
     }
+
+    [Fact]
+    public void A_key_that_the_loader_would_never_receive_is_refused() => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => pinyon
+            .AddKeyFormat<(string From, string To)>(
+                pair => $"{pair.From}-{pair.To}", text => (text.Split('-')[0], text.Split('-')[1]))
+            .AddGroup("rates", ((string From, string To) _, CancellationToken _) => Task.FromResult<decimal?>(2)),
+        async cluster =>
+        {
+            var rates = cluster.Nodes[0].Get<ITypedGroup<(string, string), decimal?>>();
+
+            (await rates.GetAsync(("A", "B"))).ShouldBe(2);
+            Task read = rates.GetAsync(("A-B", "C"), CancellationToken.None).AsTask();
+            (await Assert.ThrowsAsync<ArgumentException>(() => read)).Message.ShouldContain("AddKeyFormat");
+            Task batch = rates.GetManyAsync([("A-B", "C")], CancellationToken.None).AsTask();
+            await Assert.ThrowsAsync<ArgumentException>(() => batch);
+        });
+
+    [Fact]
+    public void A_second_loader_with_other_types_is_refused()
+    {
+        PinyonBuilder pinyon = new ServiceCollection().AddPinyon()
+            .AddGroup("trees", (int id, CancellationToken _) => Task.FromResult(Load(id)));
+
+        Should.Throw<InvalidOperationException>(() =>
+                pinyon.AddGroup("trees", (string _, CancellationToken _) => Task.FromResult(Load(1))))
+            .Message.ShouldMatch("'trees'.*another name");
+        Should.Throw<InvalidOperationException>(() =>
+            pinyon.AddGroup("trees", (int _, CancellationToken _) => Task.FromResult("oak")));
+    }
+
+    [Fact]
+    public void A_second_loader_with_the_same_types_replaces_the_first() => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => pinyon
+            .AddGroup("trees", (int id, CancellationToken _) => Task.FromResult(new Tree(id)))
+            .AddGroup("trees", (int id, CancellationToken _) => Task.FromResult(new Tree(-id))),
+        async cluster => (await Trees(cluster.Nodes[0]).GetAsync(1)).ShouldBe(new Tree(-1)));
+
+    [Fact]
+    public void A_value_with_a_cycle_fails_with_its_fix() => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => pinyon.AddGroup("branches", (int _, CancellationToken _) =>
+        {
+            var trunk = new Branch(Parent: null, Children: []);
+            trunk.Children.Add(new Branch(trunk, []));
+            return Task.FromResult(trunk);
+        }),
+        async cluster =>
+        {
+            Task read = cluster.Nodes[0].Get<ITypedGroup<int, Branch>>().GetAsync(1).AsTask();
+
+            (await Assert.ThrowsAsync<CacheException>(() => read)).Message.ShouldContain("[JsonIgnore]");
+        });
 
     [Fact]
     public void A_missing_number_is_null_and_zero_is_a_value() => VirtualCluster.Run(
@@ -227,7 +283,7 @@ public sealed class LambdaGroupTests
             _loads.ShouldBe([1]);
         });
 
-    // The owner runs the group's last loader, so a reader of the other type loads and stores its own object.
+    // The owner's loader returns another type, as in a deployment, so the reader loads and stores its own object.
     [Theory]
     [InlineData("entry")]
     [InlineData("group")]
@@ -240,7 +296,8 @@ public sealed class LambdaGroupTests
                     (int id, CancellationToken _) => Task.FromResult(Load(id)),
                     group => group.TimeToLive = Timeout.InfiniteTimeSpan,
                     (_, _) => new() { TimeToLive = source is "entry" ? Timeout.InfiniteTimeSpan : null })
-                .AddGroup("trees", (int id, CancellationToken _) => Task.FromResult<List<int>>([id])),
+                .AddGroup("trees", group => group.Loader = (_, _, _) =>
+                    new(LoadResult.Found("[1]"u8.ToArray()) with { Flags = TypeIdentifier.MinId + 1 })),
             async cluster =>
             {
                 (await Trees(cluster.Nodes[0]).GetAsync(1)).ShouldBe(new Tree(1));
@@ -313,6 +370,8 @@ public sealed class LambdaGroupTests
     }
 
     private sealed record Tree(int Id);
+
+    private sealed record Branch(Branch? Parent, List<Branch> Children);
 
     private sealed class Scope : IDisposable
     {

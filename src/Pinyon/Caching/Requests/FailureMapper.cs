@@ -104,7 +104,8 @@ internal static class FailureMapper
                 outcome with { Error = new(CacheFailure.Busy, "The key's slot is migrating. Nothing was changed.") },
             PeerStatus.TookTooLong => outcome with { Error = ItemOutcome.CreateTookTooLongError() },
             PeerStatus.TimedOut or PeerStatus.NotShared or PeerStatus.LoadRunning => Fail(
-                CacheFailure.TimedOut, "The key was not loaded in time. For a slow origin, raise the load timeout."),
+                CacheFailure.TimedOut,
+                "The key was not loaded in time. For a slow origin, raise the group's LoadTimeout (load-timeout)."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
             PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
             PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
