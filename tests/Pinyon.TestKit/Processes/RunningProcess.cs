@@ -8,6 +8,8 @@ namespace Pinyon.TestKit.Processes;
 /// </summary>
 internal sealed class RunningProcess : IAsyncDisposable
 {
+    private const int ReportedLines = 30;
+
     private readonly Process _process;
     private readonly ConcurrentQueue<string> _lines = new();
     private readonly SemaphoreSlim _arrived = new(0);
@@ -94,6 +96,7 @@ internal sealed class RunningProcess : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        string end = _process.HasExited ? $"exited with {_process.ExitCode}" : "was still running";
         if (!_process.HasExited)
         {
             _process.Kill();
@@ -101,6 +104,10 @@ internal sealed class RunningProcess : IAsyncDisposable
 
         await _process.WaitForExitAsync();
         await _reading;
+
+        // The runner prints a test's output only if the test fails.
+        string lastLines = string.Join('\n', _lines.TakeLast(ReportedLines));
+        TestContext.Current.TestOutputHelper?.WriteLine($"Process {Id} {end}. Its output ends with:\n{lastLines}");
         _process.Dispose();
         _arrived.Dispose();
         if (_lines.Any(line => line.Contains(Invariant.MessagePrefix, StringComparison.Ordinal)))
