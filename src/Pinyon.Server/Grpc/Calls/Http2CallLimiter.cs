@@ -20,6 +20,13 @@ internal sealed class Http2CallLimiter(int maxCalls)
     /// <summary>The most calls that one connection starts before other connections get a turn.</summary>
     public const int MaxBurstCalls = 32;
 
+    /// <summary>
+    /// The free permits that each call of a burst needs. Kestrel decodes a call's headers before the node can refuse
+    /// them, and a few compressed bytes can expand to the memory of several calls. The smallest servers therefore
+    /// start the calls of two or more connections one at a time.
+    /// </summary>
+    private const int PermitsPerBurstCall = 128;
+
     private readonly int _maxCalls = maxCalls;
     private int _activeCalls;
     private int _connections;
@@ -49,10 +56,11 @@ internal sealed class Http2CallLimiter(int maxCalls)
 
         /// <summary>
         /// How many calls a connection with a permit may start at once. A call is counted only when it runs, so the
-        /// bursts of all connections together take at most half of the free permits, or one call each.
+        /// connections divide the free permits among their bursts. Each can start at least one call.
         /// </summary>
         public int BurstCalls => Math.Clamp(
-            (limiter._maxCalls - Volatile.Read(ref limiter._activeCalls)) / (2 * Math.Max(limiter._connections, 1)),
+            (limiter._maxCalls - Volatile.Read(ref limiter._activeCalls))
+                / (PermitsPerBurstCall * Math.Max(limiter._connections, 1)),
             1,
             MaxBurstCalls);
 
