@@ -158,7 +158,9 @@ public sealed class ReloadTests : IAsyncDisposable
     public async Task SIGHUP_reloads_a_node_without_a_terminal_instead_of_stopping_it()
     {
         await using var node = ServerNode.WithFreePorts("a");
-        node.Program = [Tier.RequireProgram("setsid"), .. ServerNode.Command];
+
+        // If the tests run under nohup, the node would inherit an ignored signal.
+        node.Program = [Tier.RequireProgram("setsid"), "env", "--default-signal=HUP", .. ServerNode.Command];
         await node.StartAsync("--memory", "64MB");
 
         Signals.SendHangUp(node.Process.Id);
