@@ -1,27 +1,16 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>L1 hits on a single key, for a string and a byte array, and requests that bypass L1.</summary>
+/// <summary>L1 hits on a single key, and requests that bypass L1.</summary>
 internal static class HybridCacheWorkloads
 {
     private static readonly string Text = new('x', Keys.ValueBytes);
-    private static readonly byte[] Bytes = new byte[1024];
 
     /// <summary>Creates a workload that reads through the <see cref="HybridCache"/> abstraction.</summary>
     public static Workload Create(string name, HybridCache cache, IEnumerable<string> keys) => name switch
     {
         "hybrid-string" => CreateHits(cache, keys.ElementAt(0), Text),
-        "hybrid-bytes" => CreateHits(cache, keys.ElementAt(1), Bytes),
-        _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
-    };
-
-    /// <summary>Creates a workload that reads through FusionCache's own API, without the adapter's overhead.</summary>
-    public static Workload Create(string name, IFusionCache cache) => name switch
-    {
-        "hybrid-string" => CreateHits(cache, Keys.All.ElementAt(0), Text),
-        "hybrid-bytes" => CreateHits(cache, Keys.All.ElementAt(1), Bytes),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
     };
 
@@ -45,12 +34,4 @@ internal static class HybridCacheWorkloads
 
     private static Workload CreateHits<T>(HybridCache cache, string onlyKey, T value) => Workload.Create(
         [onlyKey], key => cache.GetOrCreateAsync(key, value, static (state, _) => new ValueTask<T>(state)));
-
-    private static Workload CreateHits<T>(IFusionCache cache, string onlyKey, T value)
-    {
-        Func<FusionCacheFactoryExecutionContext<T>, CancellationToken, Task<T>> factory =
-            (_, _) => Task.FromResult(value);
-        return Workload.Create(
-            [onlyKey], key => cache.GetOrSetAsync<T>(key, factory, failSafeDefaultValue: default, tags: null));
-    }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
@@ -67,7 +66,6 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
             name, services.GetRequiredService<IDistributedCache>(), RemoteKeys),
         "peer" => await CreateGetsAsync(RemoteGroup, RemoteKeys),
         "local" => await CreateGetsAsync(LocalGroup, LocalKeys),
-        "prepared" => await CreatePreparedGetsAsync(),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
     };
 
@@ -81,19 +79,6 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
         }
 
         return Workload.Create(keys, key => group.GetAsync(key));
-    }
-
-    private async Task<Workload> CreatePreparedGetsAsync()
-    {
-        await CreateGetsAsync(LocalGroup, LocalKeys);
-        CacheGroup group = _node.GetGroup(LocalGroup);
-        CacheKey[] keys = [.. LocalKeys.Take(Keys.Count)];
-        var buffer = new ArrayBufferWriter<byte>(Keys.ValueBytes);
-        return Workload.Create(keys, key =>
-        {
-            buffer.ResetWrittenCount();
-            return group.CopyToAsync(key, buffer);
-        });
     }
 
     private bool IsLocal(string key) => _node.GetOwner(key).Name == nodeName;

@@ -2,7 +2,6 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Caching.StackExchangeRedis;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.Benchmarks;
-using ZiggyCreatures.Caching.Fusion;
 
 var services = new ServiceCollection();
 switch (args)
@@ -54,20 +53,8 @@ switch (args)
         services.AddStackExchangeRedisCache(options => options.Configuration = address).AddHybridCache();
         await ServeHybridCacheAsync();
         return 0;
-    case ["microsoft"]:
-        services.AddHybridCache();
-        await ServeHybridCacheAsync();
-        return 0;
-    case ["fusioncache"]:
-        services.AddFusionCache().AsHybridCache();
-        await ServeHybridCacheAsync();
-        return 0;
-    case ["fusioncache-native"]:
-        var fusion = new FusionCache(new FusionCacheOptions());
-        await Worker.ServeAsync(workload => Task.FromResult(HybridCacheWorkloads.Create(workload, fusion)));
-        return 0;
-    case ["local"]:
-        await Worker.ServeAsync(workload => Task.FromResult(LocalWorkloads.Create(workload)));
+    case ["store"]:
+        await Worker.ServeAsync(workload => Task.FromResult(StoreWorkloads.Create(workload)));
         return 0;
     default:
         await Console.Error.WriteLineAsync("This program is a worker of bench/run.sh. See bench/README.md.");

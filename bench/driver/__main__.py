@@ -67,12 +67,10 @@ SECTIONS = {
     "isolation": (isolation.measure, []),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
-    "hybrid": (speed.measure_hybrid, []),
     "clients": (clients.measure, ["redis-server"]),
     "startup": (startup.measure, ["redis-server"]),
     "outages": (outages.measure, ["redis-server"]),
     "quiet": (quiet.measure, ["redis-server", "unshare", "ip"]),
-    "local": (speed.measure_local, ["go"]),
     "groups": (group_calls.measure, ["go"]),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
@@ -195,7 +193,7 @@ def measure(names, plan, results_directory, root, build):
         names = [name for name in names if name != "eviction"]
     if build:
         build_pinyon(names, plan)
-    if {"peers", "local", "groups"} & set(names):
+    if {"peers", "groups"} & set(names):
         builds.build_go(builds.GROUPCACHE)
     if HTTP_SECTIONS & set(names):
         builds.build_go(builds.LOAD)

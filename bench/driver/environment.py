@@ -32,7 +32,7 @@ def describe(plan):
 def revision(checkout):
     git = ["git", "--no-optional-locks", "-C", checkout]
     commit = output(*git, "rev-parse", "--short", "HEAD") or "unknown"
-    changes = output(*git, "status", "--porcelain", "--", "src", "bench")
+    changes = output(*git, "status", "--porcelain", "--", "src", "bench", ":!bench/results*")
     return f"{commit} with uncommitted changes" if changes else commit
 
 

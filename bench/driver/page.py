@@ -163,7 +163,7 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
         object between callers, and the others return a copy.""")
     render_shop_phase(page, data, "steady-objects", "The steady traffic is repeated with these pages.")
     render_shop_latencies(page, data["steady-objects"], "Latency, objects")
-    render_shop_phase(page, data, "busy-objects", "So is the busy traffic.")
+    render_shop_phase(page, data, "busy-objects", "The busy traffic is repeated with these pages too.")
     render_shop_phase(page, data, "deployment", """
         **Rolling deployment.** Each round replaces the oldest instance under steady traffic. The instance stops when
         its replacement is ready. This round, and that of a kill, is longer if the replacement needs more time.""")
@@ -643,31 +643,6 @@ def render_isolation(page, data):
     page.prose(f"A server has {few_threads} threads with {few} active .NET clients, and {many_threads} with {many}.")
 
 
-def render_hybrid(page, data):
-    page.prose("""
-        One caller reads one key from the in-process cache. Pinyon's key belongs to a second process, so each hit also
-        checks that the local copy is still valid. The other caches have default options and no distributed level.
-
-        For the byte array, only the first table compares equal work: both caches give each caller its own copy.
-        FusionCache by default returns the same instance to all callers, which must not modify it.""")
-    page.chart("hybrid", charts.bar_chart, "Time per hit (lower is better)", medians_by_case(data, "time"), duration)
-    for product in ("Microsoft", "FusionCache"):
-        page.comparisons("Time per hit", [
-            compare(case, subjects, "time", rivals=[name for name in subjects if name.startswith(product)])
-            for case, subjects in data.items()])
-
-
-def render_local(page, data):
-    page.prose("""
-        A caller reads keys that its own process stores. Pinyon copies each value out of native memory, whereas the
-        other caches return a reference. The chart also shows the storage engine alone, which applications cannot
-        call.""")
-    page.chart("local", charts.bar_chart, "Time per operation (lower is better)",
-               medians_by_case(data, "time"), duration)
-    page.comparisons("Time", [compare("get", data["get"], "time", pinyon="Pinyon node", rivals=[name])
-                              for name in ("MemoryCache", "MemoryCache with a copy", "groupcache")])
-
-
 def render_groups(page, data):
     page.prose("""
         Callers use random keys of a group on one of two nodes. A typed hit returns an immutable object, and half of its
@@ -837,7 +812,6 @@ SECTIONS = {
     "origin": ("A cache before an origin", render_origin),
     "hot": ("A hot key", render_hot),
     "peers": ("Peer gets and groupcache", render_peers),
-    "local": ("Local operations", render_local),
     "groups": ("The calls of a group", render_groups),
     "shop": ("A shop on four caches", render_shop),
     "application": ("The operations of an application", render_application),
@@ -853,7 +827,6 @@ SECTIONS = {
     "isolation": ("Beside slow commands", render_isolation),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),
-    "hybrid": ("HybridCache and FusionCache", render_hybrid),
     "clients": ("Applications as clients", render_clients),
     "startup": ("Application startup", render_startup),
     "outages": ("Outages", render_outages),

@@ -81,7 +81,7 @@ def measure(plan, builds):
     for case, workload in (("store get", "store-get"), ("store insert with eviction", "store-insert")):
         with Processes() as processes:
             subjects = {
-                name: processes.start_worker(build, "local").in_process(workload) for name, build in builds.items()}
+                name: processes.start_worker(build, "store").in_process(workload) for name, build in builds.items()}
             yield run(case, subjects, warmup=1.4, seconds=0.2)
 
 

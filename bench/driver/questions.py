@@ -34,7 +34,9 @@ GROUP_ROWS: Selection = {
     "Remote gets, 32 callers": ("peers", "Case", "get, 32 callers: throughput"),
     "Their CPU time in both processes": ("peers", "Case", "get, 32 callers: total CPU"),
     "Remote gets, one caller": ("peers", "Case", "get, 1 caller: throughput"),
-    "A get in the same process": ("local", "Time", "get"),
+    "A typed hit, 100 keys": ("groups", "CPU time", "Typed hit, string key, 100 keys, one thread"),
+    "A typed hit, 10,000 keys": ("groups", "CPU time", "Typed hit, string key, 10,000 keys, one thread"),
+    "A local get of bytes, 10,000 keys": ("groups", "CPU time", "`GetAsync` of bytes, 10,000 keys, one thread"),
 }
 REDIS_ROWS: Selection = {
     "Pipelined `GET`": ("resp", "Server CPU time", "GET, pipeline 16"),
@@ -158,8 +160,8 @@ def ask_about_groups(page: Questions) -> None:
         Here, the cache is a library in the caller's process. For a remote get, a second process owns the key, and
         neither cache keeps local copies. groupcache sends one HTTP request for each key, whereas Pinyon's concurrent
         callers [share frames](../internals/peer-protocol.md#shared-frames). HybridCache's reads do not share frames, so
-        the result does not apply to them. In the same process, Pinyon copies the value out of native memory, whereas
-        the other caches return a reference.""")
+        the result does not apply to them. The local rows give the CPU time of one caller. A typed hit returns a shared,
+        immutable object, as the other caches do, but a get of bytes copies its value out of native memory.""")
     page.compare("Operation", GROUP_ROWS)
     page.prose(f"""
         A key that many callers read need not make the hop, because other nodes can keep it in their near caches. In

@@ -37,55 +37,6 @@ def measure_redis(plan):
         return results
 
 
-def measure_hybrid(plan):
-    cases = {
-        "string": "hybrid-string",
-        "byte array of 1 KB": "hybrid-bytes",
-    }
-    with Processes() as processes:
-        workers = {
-            "Pinyon": processes.start_embedded_pair(CURRENT)[0],
-            "Microsoft HybridCache": processes.start_worker(CURRENT, "microsoft"),
-            "FusionCache as HybridCache": processes.start_worker(CURRENT, "fusioncache"),
-            "FusionCache, own API": processes.start_worker(CURRENT, "fusioncache-native"),
-        }
-        results = {}
-        for case, workload in cases.items():
-            subjects = {name: worker.in_process(workload) for name, worker in workers.items()}
-            results[case] = interleave(plan, case, subjects, warmup=1.6, seconds=0.3, turns=5)
-        return results
-
-
-def measure_local(plan):
-    with Processes() as processes:
-        node, _ = processes.start_embedded_pair(CURRENT)
-        _, groupcache = start_groupcache_pair(processes)
-
-        def isolated(workload, callers=1):
-            """A process per workload, so that the JIT compiler does not optimize for another workload's profile."""
-            return processes.start_worker(CURRENT, "local").in_process(workload, callers)
-
-        cases = {
-            "get": {
-                "Pinyon node": node.in_process("local-get"),
-                "Pinyon node, prepared key and buffer": node.in_process("prepared-get"),
-                "Pinyon store alone": isolated("store-get"),
-                "groupcache": groupcache.in_process("local-get"),
-                "MemoryCache": isolated("memorycache-get"),
-                "MemoryCache with a copy": isolated("memorycache-copy"),
-                "ConcurrentDictionary": isolated("dictionary-get"),
-            },
-            "get on two threads, nearly full": {
-                "Pinyon store alone": isolated("store-full-get", callers=2),
-                "ConcurrentDictionary with a copy": isolated("dictionary-copy", callers=2),
-            },
-            "overwrite": {"Pinyon store alone": isolated("store-set"), "MemoryCache": isolated("memorycache-set")},
-            "insert with eviction": {"Pinyon store alone": isolated("store-insert")},
-        }
-        return {case: interleave(plan, case, subjects, warmup=1.6, seconds=0.3, turns=5)
-                for case, subjects in cases.items()}
-
-
 def start_groupcache_pair(processes):
     caller, owner = (f"127.0.0.1:{port}" for port in free_ports(2))
     return processes.start_workers([GROUPCACHE, caller, owner], [GROUPCACHE, owner, owner])

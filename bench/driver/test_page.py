@@ -65,11 +65,9 @@ def sample_data(name, pinyon_seconds):
     if name == "memory":
         samples = [dict.fromkeys(("empty", "overhead", "overhead_with_ttl", "connections"), 1)] * 5
         return {"entries": 1, "connections": 1, "servers": {"Pinyon": samples, "Redis": samples}}
-    if name == "local":
-        return {"get": dict.fromkeys(("Pinyon node", "MemoryCache", "MemoryCache with a copy", "groupcache"),
-                                     [{"time": 2}] * 5)}
-    return {"string": {"Pinyon": [{"time": pinyon_seconds}] * 5,
-                       "Microsoft": [{"time": 2}] * 5, "FusionCache": [{"time": 2}] * 5}}
+    samples = {"Pinyon": [dict.fromkeys(("rate", "cpu", "server_cpu"), pinyon_seconds)] * 5,
+               "Rival": [dict.fromkeys(("rate", "cpu", "server_cpu"), 2)] * 5}
+    return {"get, 1 caller": samples}
 
 
 class PublishTests(unittest.TestCase):
@@ -116,7 +114,7 @@ class PublishTests(unittest.TestCase):
         return {part for part in old if old[part] != new[part]} - {"## Setup"}
 
     def test_only_the_written_section_and_its_chart_change(self):
-        self.assertEqual(self.find_changes("hybrid"), {"## HybridCache and FusionCache", "hybrid.svg"})
+        self.assertEqual(self.find_changes("redis"), {"## IDistributedCache and Redis", "redis.svg"})
 
     def test_the_section_on_the_shop_changes_the_overview_too(self):
         self.assertEqual(self.find_changes("shop"), {"## A shop on four caches", "shop.svg", "overview.svg"})
@@ -153,15 +151,15 @@ class PublishTests(unittest.TestCase):
                       self.read())
 
     def test_the_manual_labels_each_figure_with_the_version_of_its_own_section(self):
-        self.write("local", OLD)
+        self.write("peers", OLD)
         self.write("memory", NEW | {"background_load": 0.5})
 
-        self.assertRegex(self.read_manual(), r"\[`local`\]\S+ measured on Pinyon 0\.1\.0\+aaaa")
+        self.assertRegex(self.read_manual(), r"\[`peers`\]\S+ measured on Pinyon 0\.1\.0\+aaaa")
         self.assertRegex(self.read_manual(), r"\[`memory`\]\S+ measured on Pinyon 0\.2\.0\+bbbb")
         self.assertIn("bbbb and .NET 10.0.1. **Other programs used 50% of the CPU", self.read_manual())
 
     def test_the_manual_has_no_figures_for_a_section_that_was_not_measured(self):
-        self.write("local", OLD)
+        self.write("peers", OLD)
 
         self.assertIn("**Not measured yet.** `bench/run.sh http`", self.read_manual())
         self.assertEqual(self.read_rows("`GET", MANUAL_PAGE), [])
@@ -199,24 +197,24 @@ class PublishTests(unittest.TestCase):
         self.assertFalse((self.root / RESULTS).exists())
 
     def test_the_setup_names_the_machine_of_every_section(self):
-        for name in ("local", "memory", "hybrid"):
+        for name in ("peers", "memory", "redis"):
             self.write(name, OLD)
 
         self.write("memory", NEW)
         self.assertEqual(self.read_rows("Machine"),
                          ["| Machine | Four cores | Memory |", "| Machine | Two cores | All others |"])
-        self.write("local", NEW)
+        self.write("peers", NEW)
         self.assertEqual(self.read_rows("Machine"), [
-            "| Machine | Two cores | HybridCache and FusionCache |", "| Machine | Four cores | All others |"])
-        self.write("hybrid", NEW)
+            "| Machine | Two cores | IDistributedCache and Redis |", "| Machine | Four cores | All others |"])
+        self.write("redis", NEW)
         self.assertEqual(self.read_rows("Machine"), ["| Machine | Four cores | All |"])
 
     def test_a_section_that_fails_to_render_leaves_the_page_unchanged(self):
-        self.write("local", OLD)
+        self.write("peers", OLD)
         old_text = self.read()
 
         with self.assertRaises(KeyError):
-            self.write("local", NEW, data={})
+            self.write("peers", NEW, data={"get, 1 caller": {"Pinyon": [{}]}})
 
         self.assertEqual(self.read(), old_text)
 
