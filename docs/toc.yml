@@ -38,10 +38,14 @@
   items:
     - name: Cache groups
       href: dotnet/groups.md
+    - name: Configure a group
+      href: dotnet/group-options.md
     - name: HybridCache
       href: dotnet/hybridcache.md
-    - name: Cached types in detail
-      href: dotnet/hybridcache-reference.md
+    - name: Serialize cached types
+      href: dotnet/cached-types.md
+    - name: Switch from another HybridCache
+      href: dotnet/switching.md
     - name: EF Core
       href: dotnet/efcore.md
     - name: EF Core with PostgreSQL
@@ -50,20 +54,34 @@
       href: dotnet/efcore-reference.md
     - name: Connect the instances
       href: dotnet/connecting.md
+    - name: Use servers
+      href: dotnet/clients.md
+    - name: Hosts and platforms
+      href: dotnet/hosts.md
     - name: Sessions, output caching and FusionCache
       href: dotnet/aspnetcore.md
     - name: Testing
       href: dotnet/testing.md
 - name: Server
   items:
-    - name: Origins
+    - name: Load from a web service
       href: server/origins.md
+    - name: Load from files and SQL
+      href: server/files-and-sql.md
     - name: HTTP
       href: server/http.md
+    - name: HTTP errors, paths and collections
+      href: server/http-reference.md
     - name: gRPC
       href: server/grpc.md
     - name: Redis clients
       href: server/redis.md
+    - name: Redis commands
+      href: server/redis-commands.md
+    - name: Redis pipelines, transactions and scripts
+      href: server/redis-features.md
+    - name: Redis tags, read-through and cluster mode
+      href: server/redis-extensions.md
     - name: Redis differences in detail
       href: server/redis-reference.md
     - name: The pinyon command
@@ -74,6 +92,8 @@
       href: operate/deploy.md
     - name: Run and upgrade a cluster
       href: operate/cluster.md
+    - name: Upgrade or import without persistence
+      href: operate/without-persistence.md
     - name: Secure a cluster
       href: operate/security.md
     - name: Size a cluster

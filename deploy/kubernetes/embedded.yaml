@@ -1,4 +1,4 @@
-# An application with an embedded Pinyon cache. See docs/dotnet/connecting.md.
+# An application with an embedded Pinyon cache. See docs/dotnet/hosts.md#kubernetes.
 ---
 # The headless Service through which the pods find each other. It includes unready pods, because a pod is ready
 # only after it has reached Pinyon__MinMembers pods.

@@ -16,7 +16,7 @@ namespace Pinyon.Server;
 /// </summary>
 /// <remarks>
 /// A route matches the request path exactly as the client sent it. Any path without its own route goes to the
-/// compatibility API that is configured for the root. The paths are documented in docs/server/http.md. Unless a
+/// compatibility API that is configured for the root. docs/server/http-reference.md lists the paths. Unless a
 /// route says otherwise, GET and HEAD require the read permission, and all other methods require the write permission.
 /// </remarks>
 internal sealed class HttpRouteTable

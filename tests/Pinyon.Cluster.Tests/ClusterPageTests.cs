@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests;
 /// </summary>
 public sealed class ClusterPageTests
 {
-    private static readonly GuidePage Page = new("operate/cluster.md", until: WithoutPersistencePageTests.Section);
+    private static readonly GuidePage Page = new("operate/cluster.md");
 
     public static TheoryData<string> Titles => [.. Page.Titles];
 

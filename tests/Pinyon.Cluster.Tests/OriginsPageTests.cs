@@ -2,17 +2,15 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Every command of docs/server/origins.md does what the page shows, typed into one shell.</summary>
+/// <summary>Every command of the pages on origins does what its page shows, typed into one shell.</summary>
 public sealed class OriginsPageTests
 {
-    private const string Page = "server/origins.md";
-
     [Fact]
     [Trait("Tier", "full")]
     public Task The_sample_in_Node_js_prints_the_documented_output()
     {
         Tier.RequireProgram("node");
-        var page = new GuidePage(Page, until: "Files")
+        var page = new GuidePage("server/origins.md")
         {
             ShowsErrors = true,
             Preparation = $"ln -s '{RunScript.Root}/samples' .",
@@ -24,7 +22,7 @@ public sealed class OriginsPageTests
     public Task The_SQL_example_prints_the_documented_output()
     {
         Tier.RequireProgram("sqlite3");
-        var page = new GuidePage(Page, from: "Files") { ShowsErrors = true };
+        var page = new GuidePage("server/files-and-sql.md") { ShowsErrors = true };
         return page.TypeAsync(page.Titles);
     }
 }

@@ -2,7 +2,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Every command of docs/server/redis.md does what the page shows, typed into one shell.</summary>
+/// <summary>Every command of the pages on Redis does what its page shows, typed into one shell.</summary>
 public sealed class RedisPageTests
 {
     /// <summary>Starts the node with a token and TLS that the page expects its reader to have set up.</summary>
@@ -21,6 +21,14 @@ public sealed class RedisPageTests
         Tier.RequireProgram("redis-cli");
         Tier.RequireProgram("openssl");
         var page = new GuidePage("server/redis.md") { Preparation = StartSecuredNode };
+        return page.TypeAsync(page.Titles);
+    }
+
+    [Fact]
+    public Task Every_command_of_the_extensions_prints_the_documented_output()
+    {
+        Tier.RequireProgram("redis-cli");
+        var page = new GuidePage("server/redis-extensions.md");
         return page.TypeAsync(page.Titles);
     }
 }

@@ -2,12 +2,12 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Runs the recipes at the end of docs/operate/cluster.md unchanged.</summary>
+/// <summary>Runs the recipes of docs/operate/without-persistence.md unchanged.</summary>
 public sealed class WithoutPersistencePageTests
 {
-    internal const string Section = "Upgrade or import without persistence";
+    private const string Name = "operate/without-persistence.md";
 
-    private static readonly GuidePage Page = new("operate/cluster.md", from: Section);
+    private static readonly GuidePage Page = new(Name);
 
     [Fact]
     public Task A_single_node_keeps_its_entries_when_it_is_upgraded_through_a_temporary_node()
@@ -34,7 +34,7 @@ public sealed class WithoutPersistencePageTests
     public Task An_import_that_would_lose_data_fails_and_changes_nothing(string spoil, string error, int keys)
     {
         Tier.RequireProgram("redis-server");
-        string page = GuidePage.Read("operate/cluster.md", from: Section);
+        string page = GuidePage.Read(Name);
         string[] commands = [.. ShownCommand.In(page).Select(command => command.Line)];
         string[] import = commands[Array.FindIndex(commands, line => line.Contains("aof-use-rdb-preamble"))..];
         int end = Array.FindIndex(import, line => line.Contains(".base.aof"));

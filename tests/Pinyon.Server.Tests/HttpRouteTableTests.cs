@@ -18,7 +18,7 @@ public sealed class HttpRouteTableTests
                 + $"| {(route.IsReadOnly ? "–" : route.GetRequiredPermission(isRead: false))} |\n")).ToLowerInvariant();
 
         GeneratedPage.TableShouldBeCurrent(
-            "server/http.md",
+            "server/http-reference.md",
             "HttpRouteTable.cs",
             $"| Path | Permission for GET and HEAD | Permission for other methods |\n|---|---|---|\n{rows}");
     }

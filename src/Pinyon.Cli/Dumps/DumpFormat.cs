@@ -11,7 +11,7 @@ namespace Pinyon.Cli.Dumps;
 /// </code>
 /// Integers are little-endian, a varint has seven bits per byte, and a string is a varint length followed by UTF-8.
 /// Times are Unix milliseconds. Zero or an empty string means that a field is absent. Only entries have a value.
-/// An entry with a type is a Redis collection, and its value is an item sequence as in docs/server/http.md.
+/// An entry with a type is a Redis collection, whose value is an item sequence (docs/server/http-reference.md).
 /// <para>
 /// A checksum is the CRC-32 of all preceding bytes of the file, except for the earlier checksums. It therefore also
 /// detects missing, repeated and reordered records. A file without the end record is truncated.

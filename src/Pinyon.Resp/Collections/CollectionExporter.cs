@@ -5,7 +5,7 @@ namespace Pinyon.Resp.Collections;
 
 /// <summary>Converts a copy of a collection's stored value to an item sequence.</summary>
 /// <remarks>
-/// The item sequence is the form in which clients export and import a collection; see docs/server/http.md.
+/// The item sequence is the form in which clients export and import a collection (docs/server/http-reference.md).
 /// <code>
 /// sequence = count:varint item* (field:string time:i64)*                         a hash lists its expiring fields
 /// item     = field:string value:string | member:string score:f64 | string      hash | sorted set | set or list

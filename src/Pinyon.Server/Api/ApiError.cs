@@ -2,7 +2,7 @@ namespace Pinyon.Server.Api;
 
 /// <summary>
 /// A kind of error that the server reports to clients. The static members are the complete table of errors, which the
-/// REST API and the gRPC API share. docs/server/http.md documents the table.
+/// REST API and the gRPC API share. docs/server/http-reference.md documents the table.
 /// </summary>
 /// <param name="Code">The stable identifier by which programs recognize the error.</param>
 /// <param name="Status">The HTTP status code.</param>

@@ -7,7 +7,7 @@ public sealed partial class LimitPageTests
 {
     [Theory]
     [InlineData("docs/reference/configuration.md")]
-    [InlineData("docs/server/redis.md")]
+    [InlineData("docs/server/redis-features.md")]
     [InlineData("docs/internals/storage.md")]
     [InlineData("docs/concepts/guarantees.md")]
     [InlineData("docs/concepts/how-it-works.md")]

@@ -7,7 +7,7 @@ using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Checks the comparison table in docs/dotnet/hybridcache.md against the three implementations.</summary>
+/// <summary>Checks the comparison table in docs/dotnet/switching.md against the three implementations.</summary>
 public sealed class SideBySideTests
 {
     public static TheoryData<string> Names => [.. Scenarios.All.Keys];
@@ -25,7 +25,7 @@ public sealed class SideBySideTests
             WhenAllWait = _ => trio.PassAsync(1),
         }));
 
-        HybridPageTests.Read("hybridcache").Split('\n')
+        HybridPageTests.Read("switching").Split('\n')
             .SingleOrDefault(row => row.StartsWith($"| {name} |", default))
             .ShouldBe($"| {name} | {microsoft} | {fusion} | {ours} |");
     }

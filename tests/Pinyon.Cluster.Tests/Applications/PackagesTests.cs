@@ -114,7 +114,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     public async Task Following_the_client_guide_requires_no_code_change()
     {
         string url = $"http://127.0.0.1:{Ports.Next()}";
-        string[] terminals = NewApplication.BlocksOf("dotnet/connecting.md", "sh")
+        string[] terminals = NewApplication.BlocksOf("dotnet/clients.md", "sh")
             .Single(block => block.Contains("--Pinyon:Servers=")).Replace("7946", $"{Ports.Next()}").Split('\n');
         string program = NewApplication.BlocksOf("start/dotnet.md", "csharp")[0];
         await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), program, Token);

@@ -57,11 +57,11 @@ internal static partial class ConfigurationPage
         `PinyonOptions` set in code. Four more keys exist for applications:
 
         * `Servers` lists the peer addresses of servers, and makes the application
-          [their client](../dotnet/connecting.md#use-servers).
+          [their client](../dotnet/clients.md).
         * `EnableLocalCache` controls L1 and the near cache. It is on, except for clients on AWS Lambda, Azure Functions
           and Cloud Run.
         * `GroupPrefix` gives the application
-          [its own groups](../dotnet/connecting.md#share-servers-among-applications).
+          [its own groups](../dotnet/clients.md#share-servers-among-applications).
         * `JoinLocal` forms a cluster of the instances on one machine. It is on in the Development environment, unless
           membership is configured. Elsewhere, an application without a cluster starts only if it is `false`.
 

@@ -3,7 +3,7 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Server.Tests.Resp;
 
-/// <summary>Generates the table of commands in docs/server/redis.md.</summary>
+/// <summary>Generates the table of commands in docs/server/redis-commands.md.</summary>
 public sealed class RespPageTests
 {
     private const string TableHeader = "| Family | Permission | Commands |\n|---|---|---|\n";
@@ -18,7 +18,8 @@ public sealed class RespPageTests
             .GroupBy(command => (command.Family, Permissions: FormatPermissions(command)), FormatName)
             .Select(names => $"| {names.Key.Family} | {names.Key.Permissions} | {string.Join(", ", names)} |\n");
 
-        GeneratedPage.TableShouldBeCurrent("server/redis.md", nameof(RespPageTests), TableHeader + string.Concat(rows));
+        GeneratedPage.TableShouldBeCurrent(
+            "server/redis-commands.md", nameof(RespPageTests), TableHeader + string.Concat(rows));
     }
 
     private static bool IsOnlyStructure(Command command) =>

@@ -106,7 +106,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
             $"| `{error.Code}` | {error.Status} | {(error.IsRetryable ? "yes" : "no")} | {error.Message} |\n"));
 
         GeneratedPage.TableShouldBeCurrent(
-            "server/http.md",
+            "server/http-reference.md",
             "ApiError.cs",
             $"| Code | Status | Retryable | Typical detail |\n|---|---|---|---|\n{rows}");
     }
