@@ -311,8 +311,9 @@ def render_http(page: Page, data: dict[str, Any]) -> None:
     data = http_tables.without_baseline(data)
     untuned = " and ".join(map(http_rows.format_size, http_rows.UNTUNED_SIZES))
     page.prose(f"""
-        [The benchmark page]({MANUAL_PAGE}#what-does-an-http-or-grpc-request-cost) describes the servers. Each row
-        starts new ones, except for the bare Kestrel, which is compiled with full optimization but without a profile. A
+        [The benchmark page]({MANUAL_PAGE}#what-does-an-http-or-grpc-request-cost) describes the caches. Kestrel is
+        the web server of .NET without a cache, which sends a constant response. Each row starts new servers, except for
+        that Kestrel, which is compiled with full optimization but without a profile. A
         server's turn in a round lasts {data["seconds"]:g} s, or {http_speed.MIXED_TURN_FACTOR} times as long with mixed
         traffic, so a median can leave out a rare garbage collection. The load generator uses at most one core, keeps
         its connections open, and checks the status and the length of every response. For gRPC, eight callers share a
@@ -323,7 +324,11 @@ def render_http(page: Page, data: dict[str, Any]) -> None:
         "over gRPC" use `--peer-transport grpc`, and no replica. A miss reads a new key from an origin that answers at
         once, and whose CPU time does not count. Go stores writes in groupcache's LRU list, and forwards them to the
         key's owner over HTTP. It has no versions, expiration or request limits, and it never evicts a written entry.
-        nginx keeps its entries in files, which it sends with `sendfile`.""")
+        nginx keeps its entries in files, which it sends with `sendfile`.
+
+        With mixed traffic, {http_rows.BULK_CALLERS} more callers repeat a large request while the others read values of
+        {http_rows.format_size(http_rows.SMALL)}. A server can gain on one kind of request by serving less of the other,
+        so both rates count.""")
     rows = http_tables.single_rows(data)
     tables = [http_tables.cpu_table(rows), http_tables.field_table(http_tables.P99_TITLE, rows, "p99", duration),
               http_tables.field_table("Throughput", rows, "rate", rate), http_tables.mixed_table(data)]
@@ -336,7 +341,8 @@ def render_origin(page: Page, data: dict[str, Any]) -> None:
     page.prose(f"""
         [The benchmark page]({MANUAL_PAGE}#how-well-does-a-group-protect-its-origin) describes the test. Every cache
         receives the same {data["requests"]:,} requests, which have {data["distinct"]:,} different keys. nginx has
-        `proxy_cache_lock` on. There are three rounds, each with new processes.""")
+        `proxy_cache_lock` on, so it also sends only one request at a time for a missing key, but its other callers
+        check for the value only twice a second. There are three rounds, each with new processes.""")
     page.blocks.append(http_tables.origin_table(data))
 
 

@@ -8,7 +8,6 @@ from collections.abc import Iterable
 
 import application
 import failover
-import http_rows
 import load
 import origin
 import resp
@@ -17,7 +16,7 @@ import shop_traffic
 import summary
 from comparison import MIN_DIFFERENCE
 from http_rows import ROWS, format_size
-from http_tables import CPU_TITLE, HOT_TITLE, MIXED_TITLE, ORIGIN_TITLE, P99_TITLE
+from http_tables import CPU_TITLE, HOT_TITLE, ORIGIN_TITLE
 from markup import read_tables
 from page import SECTIONS, Page
 from processes import KEY_COUNT, KEY_FORMAT, VALUE
@@ -25,14 +24,15 @@ from resp_servers import PINYON
 
 BENCH = "../../bench"
 RESULTS = f"{BENCH}/results.md"
-HTTP_ROWS = http_rows.select(["aims", "three-*", "miss", "lone-get", "tls-get-100b", "tls-put-100kb"])
+HTTP_ROWS = ("get-100b", "get-100kb", "get-1mb", "put-100b", "put-1mb", "batch-get", "miss", "grpc-get",
+             "grpc-set-100kb", "tls-put-100kb", "three-get", "three-put-100b", "three-put-1mb")
+HTTP_COLUMNS = (PINYON, "Go", "nginx", "Result")
 
 # A selection maps a description to a row: its section, the first header cell of its table, and its label.
 Selection = dict[str, tuple[str, str, str]]
 
 GROUP_ROWS: Selection = {
     "Remote gets, 32 callers": ("peers", "Case", "get, 32 callers: throughput"),
-    "Their CPU time in both processes": ("peers", "Case", "get, 32 callers: total CPU"),
     "Remote gets, one caller": ("peers", "Case", "get, 1 caller: throughput"),
     "A typed hit, 100 keys": ("groups", "CPU time", "Typed hit, string key, 100 keys, one thread"),
     "A typed hit, 10,000 keys": ("groups", "CPU time", "Typed hit, string key, 10,000 keys, one thread"),
@@ -49,8 +49,8 @@ REDIS_ROWS: Selection = {
     "Memory overhead per entry": ("memory", "Memory", "Overhead per entry"),
     "Memory of an empty server": ("memory", "Memory", "Empty server"),
 }
-APPLICATION_ROWS = ("L1 hit of the object", "L1 hit of the list", "Set of the page", "Miss of the page",
-                    "Output cache hit", "Session read", "Save with its invalidation", "One second of an idle instance")
+APPLICATION_ROWS = ("L1 hit of the object", "L1 hit of the list", "Miss of the page", "Output cache hit",
+                    "Session read", "Save with its invalidation")
 
 
 def link(text: str, section: str) -> str:
@@ -111,32 +111,25 @@ class Questions(Page):
 def ask_about_http(page: Questions) -> None:
     page.heading("What does an HTTP or gRPC request cost?")
     page.prose(f"""
-        The figures are the server's CPU time for one request, with {load.CALLERS} concurrent requests. The ratio and
-        the result compare Pinyon with **Go**: groupcache behind Go's standard HTTP server and grpc-go. groupcache has
-        no writes or batches, so we added plain handlers for them. **nginx** is its proxy cache in one process.
-        **Kestrel** is the web server of .NET without a cache, which sends a constant response. Go, its
-        libraries and nginx are Debian's packages, so newer releases may be faster.""")
+        The figures are the server's CPU time for one request, with {load.CALLERS} concurrent requests. The result
+        compares Pinyon with **Go**: groupcache behind Go's standard HTTP server and grpc-go. groupcache has no writes
+        or batches, so we added plain handlers for them. **nginx** is its proxy cache in one process. Both rivals are
+        Debian's packages, so newer releases may be faster.""")
     rows, missing = [], []
     for label in (ROWS[name].label for name in HTTP_ROWS):
-        if not (found := page.find("http", CPU_TITLE, label)):
+        if found := page.find("http", CPU_TITLE, label):
+            rows.append([label, *(found[0].get(column, "") for column in HTTP_COLUMNS)])
+        else:
             missing.append(label)
-            continue
-        [cpu], [p99] = found, page.find("http", P99_TITLE, label)
-        rows.append({CPU_TITLE: label} | cpu | {f"p99, {name}": p99[name] for name in (PINYON, "Go") if name in p99})
     if rows:
-        page.table(list(rows[0]), [list(row.values()) for row in rows])
+        page.table([CPU_TITLE, *HTTP_COLUMNS], rows)
     if rows and missing:
         page.prose(f"**These rows were not measured:** {'; '.join(missing)}.")
     page.caption("http")
-    page.prose(f"""
-        With three nodes, the callers use all of them, about two thirds of the keys belong to another node, and the CPU
-        time is that of the whole cluster. Neither cache keeps local copies of these keys. By default, Pinyon also
-        writes each entry to a replica, which Go never does, so only the rows without a replica compare equal work.
-
-        Large requests should not starve small ones. In the next test, {http_rows.BULK_CALLERS} more callers repeat a
-        large request while the others read values of {format_size(http_rows.SMALL)}. A server can gain on one kind of
-        request by serving less of the other, so both rates count.""")
-    page.quote("http", MIXED_TITLE)
+    page.prose("""
+        With three nodes, about two thirds of the keys belong to another node than the caller's, and the CPU time is
+        that of the whole cluster. Neither cache keeps local copies of these keys. By default, Pinyon also writes each
+        entry to a replica, which Go never does.""")
 
 
 def ask_about_origins(page: Questions) -> None:
@@ -146,12 +139,11 @@ def ask_about_origins(page: Questions) -> None:
         value of {format_size(origin.SIZE)}. {load.CALLERS} callers send {origin.REQUESTS:,} requests for
         {origin.KEYS:,} keys (Zipf, exponent 1), first to new processes, and again when every node has been asked for
         every key. The CPU time covers the caches, and not the origin.""")
-    page.quote("origin", ORIGIN_TITLE, text_columns=2)
+    page.quote("origin", ORIGIN_TITLE, columns=4, text_columns=2)
     page.caption("origin")
     page.prose("""
-        nginx also sends only one request at a time for a missing key, but its other callers check for the value only
-        twice a second. The three nginx processes do not know each other, so each loads the keys that it is asked for.
-        A load balancer that routes by key would avoid that, at the cost of another hop.""")
+        The three nginx processes do not know each other, so each loads the keys that it is asked for. A load balancer
+        that routes by key would avoid that, at the cost of another hop.""")
 
 
 def ask_about_groups(page: Questions) -> None:
@@ -167,7 +159,7 @@ def ask_about_groups(page: Questions) -> None:
         A key that many callers read need not make the hop, because other nodes can keep it in their near caches. In
         the next test, {load.CALLERS} callers read one key over HTTP from a cluster of three servers. They connect
         either to the key's owner or to another node.""")
-    page.quote("hot", HOT_TITLE)
+    page.quote("hot", HOT_TITLE, columns=3)
     page.caption("hot")
 
 
@@ -258,7 +250,8 @@ def render(texts: dict[str, str], machines: dict[str, str]) -> str:
     page.prose(f"""
         This page answers six questions about Pinyon's speed, with its wins and its losses.
         [Performance](../concepts/how-it-works.md#performance) explains the costs. The [full results]({RESULTS}) have
-        all other tables, such as the {link("hit ratios of the eviction policies", "eviction")}.
+        the latencies, the ranges of the rounds and all other tables, such as the
+        {link("hit ratios of the eviction policies", "eviction")}.
 
         All processes, including the load generator, share one small machine and communicate over loopback. Compare
         figures only within one row or test, and measure on your own hardware before you plan capacity.""")

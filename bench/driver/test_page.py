@@ -170,22 +170,21 @@ class PublishTests(unittest.TestCase):
 
         self.assertEqual(
             [row for label in ("`PUT` of 1 MB", "Cold", "1 MB") for row in self.read_rows(label, MANUAL_PAGE)],
-            ["| `PUT` of 1 MB | 3.00 s | 2.00 s |  | 2.00 s | 1.50 | **loss** | 6.00 s | 4.00 s |",
-             "| Cold, 3 nodes | Pinyon | 7 | 3.00 s | 6.00 s |", "| Cold, 3 nodes | nginx | 7 | 2.00 s | 4.00 s |",
-             "| 1 MB | 2.00 s | 3.00 s | 1.50 | 100.0% |"])
+            ["| `PUT` of 1 MB | 3.00 s | 2.00 s |  | **loss** |", "| Cold, 3 nodes | Pinyon | 7 | 3.00 s |",
+             "| Cold, 3 nodes | nginx | 7 | 2.00 s |", "| 1 MB | 2.00 s | 3.00 s |"])
         self.assertEqual(self.read_manual().count("measured on Pinyon 0.3.0+cccc (native)"), 3)
         self.assertNotIn("Baseline", self.read() + self.read_manual())
         self.assertNotIn("were not measured", self.read() + self.read_manual())
 
     def test_saved_runs_of_the_http_section_are_combined_and_missing_rows_are_named(self):
-        later = http_data(3, ["get-8kb"]) | {"programs": {"Pinyon": "0.3.0+dddd (native)"}, "failed": ["miss"]}
-        files = [self.save("first.json", http_data(1, ["api", "get-8kb", "miss"])), self.save("second.json", later)]
+        later = http_data(3, ["get-1mb"]) | {"programs": {"Pinyon": "0.3.0+dddd (native)"}, "failed": ["miss"]}
+        files = [self.save("first.json", http_data(1, ["get-100b", "get-1mb", "miss"])), self.save("second.json", later)]
 
         publish.write_saved_results(self.root, files)
 
         self.assertEqual([row.split(" | ")[1] for row in self.read_rows("`GET", MANUAL_PAGE)], ["1.00 s", "3.00 s"])
         self.assertIn("Pinyon 0.3.0+cccc (native) or 0.3.0+dddd (native)", self.read_manual())
-        self.assertRegex(self.read_manual(), r"were not measured:\*\* `GET` of 100 B;.* A miss that loads")
+        self.assertRegex(self.read_manual(), r"were not measured:\*\* `GET` of 100 KB;.* A miss that loads")
 
     def test_a_quick_run_or_another_file_is_not_published(self):
         whole, quick = self.save("whole.json", http_data(1)), self.save("quick.json", http_data(1), OLD | {"rounds": 1})
