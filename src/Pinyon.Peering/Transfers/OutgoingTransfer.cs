@@ -19,8 +19,6 @@ internal sealed class OutgoingTransfer
     private OutgoingTransfer(
         ReadOnlyMemory<byte> metadata, IEnumerable<ReadOnlyMemory<byte>> values, ValueStream? stream)
     {
-        Head = metadata[..Math.Min(metadata.Length, TransferStart.MaxHeadLength)];
-        _current = metadata[Head.Length..];
         _stream = stream;
         MemoryBytes = metadata.Length;
         foreach (ReadOnlyMemory<byte> value in values.Where(static value => !value.IsEmpty))
@@ -30,7 +28,13 @@ internal sealed class OutgoingTransfer
         }
 
         MessageLength = MemoryBytes + (stream?.Length ?? 0);
-        UnsentBytes = MessageLength - Head.Length;
+
+        // Every transfer needs a body, even that of a short message without values. Such a message is sent as a
+        // transfer if its estimated size exceeds one frame, as that of a scan page with many small entries does.
+        int headLength = (int)Math.Min(Math.Min(metadata.Length, TransferStart.MaxHeadLength), MessageLength - 1);
+        Head = metadata[..headLength];
+        _current = metadata[headLength..];
+        UnsentBytes = MessageLength - headLength;
     }
 
     /// <inheritdoc cref="TransferStart.Head"/>

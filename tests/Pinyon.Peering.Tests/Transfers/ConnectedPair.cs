@@ -61,6 +61,9 @@ internal sealed class ConnectedPair : IPeerHandler
     /// <summary>Replaces the stream over <see cref="Value"/>.</summary>
     public ValueStream? Stream { get; set; }
 
+    /// <summary>The detail of every result.</summary>
+    public PeerDetail? Detail { get; set; }
+
     /// <summary>The values that have been received completely.</summary>
     public List<byte[]> Written { get; } = [];
 
@@ -134,7 +137,7 @@ internal sealed class ConnectedPair : IPeerHandler
             Written.Add(value);
         }
 
-        var result = new PeerResult(PeerStatus.Found);
+        var result = new PeerResult(PeerStatus.Found) { Detail = Detail };
         if (request.Operation is PeerOperation.Get)
         {
             result = request.Items.Length == 1

@@ -39,6 +39,31 @@ public sealed class TransferTests
         pair.Written.Count(written => written.AsSpan().SequenceEqual(value)).ShouldBe(12);
     });
 
+    // A page needs more memory than its encoding has bytes, so the two pass the limit of one frame at different counts.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(8)]
+    [InlineData(600)]
+    public void A_scan_page_of_any_size_arrives_whole(int valueLength) => Run(async pair =>
+    {
+        var entry = new PeerScanEntry("key"u8.ToArray(), new byte[valueLength], valueLength, 1, 0, 0, 0, null, []);
+        PeerRequest scan = Get with
+        {
+            Operation = PeerOperation.Scan,
+            Items = [new PeerItem { Scan = new PeerScan(0, 10_000) { ReturnsEntries = true } }],
+        };
+
+        for (int count = 1; count < 4_000; count += 1 + (count / 20))
+        {
+            PeerScanEntry[] entries = [.. Enumerable.Repeat(entry, count)];
+            pair.Detail = new PeerScanPage(0, count, []) { OwnershipHash = 1, Entries = entries };
+
+            PeerReply reply = await pair.SendAsync(scan);
+
+            reply.Results.ShouldHaveSingleItem().Page.ShouldNotBeNull().Entries.Count.ShouldBe(count);
+        }
+    });
+
     [Theory]
     [InlineData(1)]
     [InlineData(2 << 20)]
