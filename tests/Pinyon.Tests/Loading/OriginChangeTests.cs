@@ -126,34 +126,52 @@ public sealed class OriginChangeTests
     public void Servers_without_a_loader_follow_the_origin_of_the_latest_client() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
-            CacheGroup blue = await ConnectAsync('X', "blue");
+            CacheGroup blue = await ConnectAsync(cluster, 'X', "blue");
             ChangingCluster.TextOf(await blue.GetAsync(Key)).ShouldBe("blue");
 
-            CacheGroup green = await ConnectAsync('Y', "green");
+            CacheGroup green = await ConnectAsync(cluster, 'Y', "green");
 
             // The old client's values are useless now, so its callers must not wait for each other in turn.
             CacheEntry?[] old = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => blue.GetAsync(Key).AsTask()));
             old.ShouldAllBe(entry => ChangingCluster.TextOf(entry) == "blue");
             ChangingCluster.TextOf(await green.GetAsync(Key)).ShouldBe("green");
             (await green.GetAsync(Key)).ShouldNotBeNull().Status.ShouldBe(CacheEntryStatus.Hit);
+        });
 
-            async Task<CacheGroup> ConnectAsync(char name, string origin)
+    [Fact]
+    public void Servers_invalidate_the_local_copies_when_a_client_changes_the_origin() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheGroup blue = await ConnectAsync(cluster, 'X', "blue");
+            for (int i = 0; i < 5; i++) await blue.GetAsync(Key);
+            blue.Statistics.NearCache.Hits.ShouldBeGreaterThan(0);
+
+            await ConnectAsync(cluster, 'Y', "green");
+
+            // The first read renews the read lease, under which the later ones could use a copy.
+            for (int i = 0; i < 5; i++)
             {
-                GroupOptions group = CreateGroup(origin);
-                CacheLoader load = group.Loader!;
-                group.Name = "loaded";
-                group.Loader = async (key, context, token) =>
-                {
-                    await cluster.PassAsync(200);
-                    return await load(key, context, token);
-                };
-                cluster.Groups = [group];
-                cluster.Start($"{name}", "ab");
-                await cluster[name].JoinAsync();
-                await cluster.PassAsync(2_000);
-                return cluster[name].GetGroup(group.Name);
+                (await blue.GetIfPresentAsync(Key)).ShouldBeNull();
+                await cluster.PassAsync(100);
             }
         });
+
+    private async Task<CacheGroup> ConnectAsync(ChangingCluster cluster, char name, string origin)
+    {
+        GroupOptions group = CreateGroup(origin);
+        CacheLoader load = group.Loader!;
+        group.Name = "loaded";
+        group.Loader = async (key, context, token) =>
+        {
+            await cluster.PassAsync(200);
+            return await load(key, context, token);
+        };
+        cluster.Groups = [group];
+        cluster.Start($"{name}", "ab");
+        await cluster[name].JoinAsync();
+        await cluster.PassAsync(2_000);
+        return cluster[name].GetGroup(group.Name);
+    }
 
     private static async Task RestartAsync(ChangingCluster cluster, char name, string members, GroupOptions group)
     {

@@ -461,7 +461,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
                 [.. GroupSettings.All.Where(each => !each.IsFixed && each.Get(next) != each.Get(group.Options))];
             if (changed.Length == 0 && next.Unset == group.Options.Unset) continue;
 
+            bool hasNewOrigin = next.OriginStamp != group.Options.OriginStamp;
             foreach (GroupSetting setting in changed) setting.Set(group.Options, setting.Get(next));
+            if (hasNewOrigin && group.NearCache is { } copies) _node.Tasks.Defer(copies.Invalidator.InvalidateAll);
             group.Options.Unset = next.Unset;
             group.Expiration.SetDefaults(group.Options);
             group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
