@@ -61,6 +61,13 @@ internal sealed class ScanCommand : CliCommand
         }
 
         // Keys are escaped in a pipe too. A script would otherwise take a key with a line break for two other keys.
-        context.Terminal.Out.Write(string.Concat(keys.Select(key => SafeText.EscapeKey(key.GetKeyBytes()) + "\n")));
+        context.Terminal.Out.Write(string.Concat(keys.Select(key => ToLine(key.GetKeyBytes()) + "\n")));
+    }
+
+    // "pinyon warm" would take an unescaped quote at the start of a line for CSV, and "# " for a comment.
+    private static string ToLine(ReadOnlySpan<byte> key)
+    {
+        string text = SafeText.EscapeKey(key);
+        return text is ['"', ..] or "#" or ['#', ' ', ..] ? $@"\x{(int)text[0]:x2}{text[1..]}" : text;
     }
 }

@@ -1,4 +1,6 @@
+using System.Text;
 using System.Text.Json.Nodes;
+using Pinyon.Cli.Warm;
 
 namespace Pinyon.Cli.Tests.Keys;
 
@@ -59,6 +61,18 @@ public sealed class ExactTextTests : IAsyncLifetime
         (await _cli.RunAsync("set", key, "v")).ShouldSucceed();
 
         (await _cli.RunAsync("scan")).ShouldSucceed().ShouldBe($"{printed}\n");
+    }
+
+    [Fact]
+    public async Task Warm_reads_every_key_back_from_the_output_of_scan()
+    {
+        string[] keys = ["#", "# pine", "#pine", "\"pine\"", "\"\"", " pine ", "a\tb", @"a\x0ab"];
+        foreach (string key in keys) (await _cli.RunAsync("set", "--", key, "v")).ShouldSucceed();
+
+        using var list = new MemoryStream(Encoding.UTF8.GetBytes((await _cli.RunAsync("scan")).ShouldSucceed()));
+
+        KeyListReader.Read("keys.txt", list).Select(key => Encoding.UTF8.GetString(key))
+            .ShouldBe(keys, ignoreOrder: true);
     }
 
     [Fact]
