@@ -26,8 +26,9 @@ internal sealed class LogFollower(
     // transaction therefore waits in a queue until a new snapshot includes it.
     //
     // A save of this cluster removes its own tags, and then reports their hashes. A table is skipped if the log calls
-    // for the same tags, so a row that the save did not know of is never skipped. The log is faster than the report.
-    // A save that can have no such rows therefore logs this follower's marker, and only its transaction waits.
+    // for the same tags, so a row that the save did not know of is never skipped. Comparing numbers of rows would not
+    // suffice, because a savepoint can undo the saved row while Dapper writes another. The log is faster than the
+    // report. A save that can have no such rows therefore logs this follower's marker, and only its transaction waits.
 
     /// <summary>The most transactions in the queue, and in one removal. Others wait in the server's log.</summary>
     public const int MaxQueuedTransactions = 1024;

@@ -14,7 +14,8 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     // A process writes its row before it reads, so of two that start together, at least one sees the other.
     //
     // Like Orleans' "I am alive" column, a row's version shows that its process runs. A row expires when this process
-    // has seen it unchanged for ExpiryTime. A failed poll restarts that time, because the others may have failed too.
+    // has seen it unchanged for ExpiryTime. A failed poll restarts that time, because the others may have failed too. A
+    // refused connection does not end a row sooner, because a firewall can refuse too.
 
     /// <summary>The most rows that one poll reads, so that a flooded table cannot exhaust the memory.</summary>
     public const int MaxRows = 1024;
@@ -48,6 +49,10 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     private bool _hasReportedOtherCluster;
 
     /// <summary>Returns the fingerprint of this process's certificate, which a rotation replaces.</summary>
+    /// <remarks>
+    /// After the rotation of a secret or certificate, the new fingerprint reaches the row within five seconds. If this
+    /// node alone cannot use the database and its row expires, the others drop it until it can write its row again.
+    /// </remarks>
     public Func<string?> GetFingerprint { get; init; } = static () => null;
 
     /// <summary>The unexpired rows of this cluster, including the own one, from the latest successful poll.</summary>

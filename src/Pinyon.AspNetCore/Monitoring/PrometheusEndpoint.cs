@@ -8,8 +8,8 @@ namespace Pinyon.AspNetCore.Monitoring;
 
 /// <summary>
 /// The HTTP endpoint that serves Pinyon's metrics to Prometheus. It starts listening to the instruments at the first
-/// scrape, so a node that is never scraped does not pay for timing its requests (see
-/// docs/internals/decisions.md#dependencies).
+/// scrape, so a node that is never scraped does not pay for timing its requests. OpenTelemetry's Prometheus exporter
+/// measures from startup, and had only prerelease versions when we decided against it.
 /// </summary>
 /// <param name="meters">
 /// The application's meter factory. Meters that other hosts in the same process created are not exported.

@@ -4,7 +4,10 @@ using System.Text;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>Computes the type ID, which is stored with a cached object and identifies the object's type.</summary>
+/// <summary>
+/// Computes the type ID, which is stored with a cached object and identifies the object's type. Without it, JSON would
+/// deserialize almost any object as any class.
+/// </summary>
 /// <remarks>
 /// The upper 16 bits are a hash of the type's simple name, and the lower 16 bits a hash of its name with the namespace
 /// and the enclosing types. Both names include type arguments. The ID depends on no assembly and on no member, so it is

@@ -11,7 +11,8 @@ namespace Pinyon.AspNetCore.Serialization;
 /// <summary>
 /// A hash of the members of a cached type, and of all types that they contain. Loaded entries and all entries of
 /// <c>HybridCache</c> record it, so that a release whose type has other members misses, instead of reading a missing
-/// member as zero.
+/// member as zero. That includes a value of <c>SetAsync</c>, although it may be impossible to load again, because a
+/// caller must expect a miss but cannot recognize a wrong zero.
 /// </summary>
 /// <remarks>
 /// The shape is stored in the entry's content type, which every node keeps and which earlier releases do not read. It

@@ -13,6 +13,9 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// </remarks>
 internal static class NewValueReader
 {
+    // The values are read after the commit; see docs/internals/decisions.md#automatic-tags. A query in the save's own
+    // command could fail the save, and guarding it against its errors costs the server more than the save itself.
+
     /// <summary>The time after which the changes are invalidated without the values, if the read is stalled.</summary>
     private static readonly TimeSpan MaxInvalidationDelay = TimeSpan.FromSeconds(1);
 

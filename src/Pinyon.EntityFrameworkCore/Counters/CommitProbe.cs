@@ -17,6 +17,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 /// <remarks>
 /// The statement is a <c>SELECT</c> that is cheap to plan. Its error would fail the write, so it uses only what
 /// <see cref="ProbeFunctions"/> has checked. Those functions accept the ID or name of a table that no longer exists.
+/// The statement is not prepared explicitly, because a pooler can give each transaction another session.
 /// </remarks>
 internal sealed class CommitProbe : IDisposable
 {

@@ -9,6 +9,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 /// Reads the counters and the catalog of one PostgreSQL database, on a connection outside the application's pool. The
 /// queries need no right and no session state, and lock none of the application's tables. Not thread-safe.
 /// </summary>
+/// <remarks>The queries are not prepared, because a pooler can give each transaction another session.</remarks>
 /// <param name="address">The database.</param>
 /// <param name="memberTables">The names of the tables of database discovery, which are left out.</param>
 internal sealed class CounterReader(DatabaseAddress address, string[] memberTables) : IAsyncDisposable

@@ -9,6 +9,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 /// <remarks>
 /// Npgsql's public <c>CloneWithAsync</c> does not suffice. It loses the root certificates, cannot create a replication
 /// connection, and leaves a data source in the process for each password, which an access token changes all the time.
+/// This class therefore copies the login from internal members of Npgsql, so check those with each version.
 /// </remarks>
 internal sealed class NpgsqlLogin
 {

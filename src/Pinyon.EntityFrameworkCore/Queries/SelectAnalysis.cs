@@ -68,6 +68,11 @@ internal sealed class SelectAnalysis
     private bool IsCut => _select.Limit is not null || _select.Offset is not null;
 
     /// <summary>Whether the query asks for any one of its rows, and does so once instead of for each parent.</summary>
+    /// <remarks>
+    /// An unordered <c>LIMIT 1</c> depends only on the row that it has found, because that row remains a correct
+    /// result. That does not hold for a subquery that runs once for each parent, because some parents may have found no
+    /// row.
+    /// </remarks>
     private bool TakesAnyRow =>
         _select is { Limit: SqlConstantExpression { Value: 1 }, Orderings.Count: 0 }
         && !ColumnFinder.IsCorrelated(_select);

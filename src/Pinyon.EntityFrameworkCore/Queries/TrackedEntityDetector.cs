@@ -15,6 +15,7 @@ namespace Pinyon.EntityFrameworkCore.Queries;
 /// before the factory. EF Core returns such entities as they are, although they may be old or have unsaved changes.
 /// It also keeps a factory from the change tracker of a context that is no longer lent to it.
 /// </summary>
+/// <remarks>The base class is internal to EF Core, so check this class with each major version of EF Core.</remarks>
 internal sealed class TrackedEntityDetector(StateManagerDependencies dependencies) : StateManager(dependencies)
 {
     /// <summary>The EF Core service that this class replaces.</summary>

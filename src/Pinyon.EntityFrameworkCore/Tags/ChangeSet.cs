@@ -72,6 +72,10 @@ internal sealed class ChangeSet(string database)
     /// <summary>
     /// Spares the <see cref="UnreadRows"/> of some tables their read, and reaches all queries by a value instead.
     /// </summary>
+    /// <remarks>
+    /// Such a table has no integer or GUID column outside its key, according to PostgreSQL's catalog. The save removes
+    /// the table's <c>any-value</c> tag, which only the queries of a newer column have.
+    /// </remarks>
     /// <param name="hasNoValues">Returns whether a table has lately had no column by which a query is tagged.</param>
     public void SkipReads(Func<ITable, bool> hasNoValues)
     {

@@ -18,8 +18,9 @@ internal readonly struct DatabaseTags(string database)
     //   db:shop/products/category=3    a query of that value                a change that leaves a row with that value
     //   db:shop/products/any-value     a query of a value outside the key   a change whose new values are unknown
     //
-    // No tag needs a row's old values, which a writer cannot know. A row that leaves a list is noticed through its row
-    // tag instead. Only the parts of a key are also known for a deleted row, so their tags suffice without row tags.
+    // Unlike in django-cacheops, no tag needs a row's old values, which neither a writer nor, by default, PostgreSQL's
+    // log knows. A row that leaves a list is noticed through its row tag instead. Only the parts of a key are also
+    // known for a deleted row, so their tags suffice without row tags.
     //
     // Names are in lower case, and have no host or schema, because two programs can spell those differently. Tables
     // that share a tag only invalidate more entries than necessary.

@@ -10,8 +10,8 @@ namespace Pinyon.Peering.Connections;
 /// same cluster. Both sides compare the same two hello messages, before either sends data.
 /// </summary>
 /// <remarks>
-/// The checks prevent accidents, such as a reused address. Only a <see cref="PeerIdentity"/> stops an attacker. See
-/// docs/internals/decisions.md#cluster-identity.
+/// The checks prevent accidents, such as a reused address. A foreign node counts as a member that is down. Only a
+/// <see cref="PeerIdentity"/> stops an attacker. See docs/internals/decisions.md#cluster-identity.
 /// </remarks>
 /// <param name="clusterName">The name of this node's cluster.</param>
 /// <param name="foreignNodes">Records the refused connections.</param>

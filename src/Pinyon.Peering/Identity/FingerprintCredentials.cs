@@ -29,6 +29,9 @@ internal sealed class FingerprintCredentials : PeerCredentials
     public string Fingerprint { get; }
 
     /// <summary>Called when a handshake is refused. It must not block.</summary>
+    /// <remarks>
+    /// A handshake never waits for the database: it refuses an unknown certificate, and this callback schedules a read.
+    /// </remarks>
     public Action? OnUnknownCertificate { get; set; }
 
     /// <summary>Returns the SHA-256 hash of a certificate, in 64 hexadecimal digits.</summary>

@@ -13,6 +13,10 @@ namespace Pinyon.Resp.Execution;
 /// Runs a batch of a <see cref="TransactionQueue"/> as one transaction. Each owner gets one call, which has its part of
 /// every <see cref="AtomicWrite"/> in the order of the batch.
 /// </summary>
+/// <remarks>
+/// If an owner fails during the commit, all commands of the batch are repeated as plain writes, even those without a
+/// key at that owner.
+/// </remarks>
 internal sealed class CombinedWrite
 {
     private readonly GroupApi _group;

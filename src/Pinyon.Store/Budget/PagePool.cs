@@ -18,7 +18,8 @@ internal sealed class PagePool
     //
     // Sources 3 and 4 implement weighted max-min fairness (see PageHolder.GetClaimOn). Pages move only toward the
     // holder with fewer pages per weight, so they stop moving when all holders are full. The shard that asks does the
-    // evicting itself, so an idle borrower returns pages as promptly as a busy one.
+    // evicting itself, so an idle borrower returns pages as promptly as a busy one. A shard that gets no page evicts
+    // its own entries, even if another shard has colder ones.
     //
     // One entry can be larger than its shard's guarantee, which falls whenever a share is added. The shard then claims
     // pages regardless of fairness: all that other accounts have borrowed, and then those of its own account's other
@@ -28,7 +29,8 @@ internal sealed class PagePool
     // copy of such an entry therefore takes pages even from within the guarantees of other accounts.
     //
     // All shards rent from one region, so a page that moves is reused at the same address. The resident memory
-    // therefore stays within the pool's size even with huge pages, and on systems where pages cannot be decommitted.
+    // therefore stays within the pool's size even with huge pages, and on systems where pages cannot be decommitted. An
+    // empty page returns its physical memory, but its addresses stay readable for readers that hold no lock.
     //
     // The pool's lock is always taken before a shard's lock. A shard releases its own lock while it asks for pages.
 

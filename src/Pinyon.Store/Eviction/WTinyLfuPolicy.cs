@@ -49,8 +49,21 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     // Cost: 1.5 bytes of sketch per entry, 2 bytes per expected entry for GracePolicy, and at most 128 KB per shard for
     // the shadow caches and the detector.
     //
-    // Source: Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018. For the
-    // differences from Caffeine's W-TinyLFU and their reasons, see docs/internals/decisions.md#eviction-policy.
+    // Source: Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018.
+    //
+    // This policy differs from Caffeine's W-TinyLFU in the frequency that each entry stores, the shadow cache of plain
+    // LRU, the detectors, the grace queue, and lenient admission. Lenient admission prevents formerly popular entries
+    // from keeping new ones out. The detectors exist because faster tuning would follow noise.
+    //
+    // We designed the policy on eight public traces, and then compared it on two other sets of workloads. These are the
+    // misses relative to LRU, so negative is better:
+    //
+    //                  47 cases: mean, worst    30 cases: mean, worst
+    //   this policy    -7.1%    +8.3%           -4.8%    +1.4%
+    //   S3-FIFO        -4.9%   +19.3%           -2.2%   +33.8%
+    //   midpoint LRU   -1.8%   +24.1%           +3.6%   +39.2%
+    //
+    // See docs/internals/decisions.md#eviction-policy for why it is the default.
 
     /// <summary>
     /// The maximum fraction of the main region (probation plus protected) that the protected queue may occupy.

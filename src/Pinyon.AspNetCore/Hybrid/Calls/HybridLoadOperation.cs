@@ -244,7 +244,8 @@ internal sealed class HybridLoadOperation<T>(
     private async Task<T> CallFactoryAsync(PinyonEntryContext context)
     {
         // Yield before calling the factory, because the factory may block. The current thread may belong to a caller
-        // that must be able to time out.
+        // that must be able to time out. A miss changes threads again before it returns (see LocalFlightWaiter).
+        // Running both steps inline would save only a few percent of a miss.
         await IoThread.LeaveAsync();
         _cancellation.ThrowIfCancellationRequested();
         using var running = FactoryScope.Enter(components, _call.KeyText, _dependencies, flight.Caller);

@@ -7,6 +7,7 @@ using Pinyon.Peering.Identity;
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>Opens the socket of a peer connection with blocking calls, on a temporary thread.</summary>
+/// <remarks>Each connection attempt needs a thread of its own, because name lookups block.</remarks>
 internal static class BlockingConnector
 {
     /// <summary>The number of intervals in the connect timeout. A freeze of this process uses up only one.</summary>

@@ -67,6 +67,8 @@ internal sealed class GrpcTunnel : IPeerTunnel, IAsyncDisposable
     public Stream Connect(Stream connection)
     {
         Stream? unused = connection;
+
+        // The HTTP/2 window of this outgoing connection is 16 MB, the default of .NET.
         var handler = new SocketsHttpHandler
         {
             UseProxy = false,

@@ -7,9 +7,11 @@ namespace Pinyon.Server.Http.Limits;
 /// bodies, and leaves the buffer to the garbage collector unless <see cref="Recycle()"/> has been called.
 /// </summary>
 /// <remarks>
-/// A write that has returned its result no longer reads its key or value: the store and the peer connections have
-/// copied them, replicas and hints are read from the store, and queues copy their keys. After a timeout, a cancellation
-/// or another failure, the buffer is assumed to have readers, and is never used again.
+/// A pooled buffer has one owner, and returns to its pool only after a success. A write that has returned its result no
+/// longer reads its key or value: the store and the peer connections have copied them, replicas and hints are read from
+/// the store, and queues copy their keys. After a timeout, a cancellation or another failure, the buffer is assumed to
+/// have readers, and is never used again. Loaded values and other members' replies are not pooled, because they pass to
+/// callers who never say when they have finished.
 /// </remarks>
 /// <param name="reader">The reader, which has the budget.</param>
 /// <param name="maxBytes">The size limit.</param>

@@ -2,8 +2,8 @@ namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
 /// Computes how long a client may take to upload or download a value of a given size, so that slow clients cannot
-/// occupy memory indefinitely. Kestrel's minimum data rate settings are not used; see
-/// docs/internals/decisions.md#kestrel-limits.
+/// occupy memory indefinitely. Kestrel's minimum data rate settings cannot allow a fixed time plus a time per megabyte;
+/// see docs/internals/decisions.md#kestrel-limits.
 /// </summary>
 internal static class TransferTimeout
 {

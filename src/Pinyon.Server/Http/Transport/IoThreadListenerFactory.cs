@@ -11,6 +11,10 @@ namespace Pinyon.Server.Http.Transport;
 /// A Kestrel transport for Linux whose connections are served by <see cref="IoThread"/>s. A brief request is received,
 /// handled and answered on one thread. See docs/internals/storage.md#threads.
 /// </summary>
+/// <remarks>
+/// Other requests, such as large bodies, scans and reports, continue on the thread pool, as do TLS handshakes. Other
+/// platforms use Kestrel's own transport, and an application keeps that of its host.
+/// </remarks>
 /// <param name="options">The listening socket and the buffer limits, which Kestrel's own transport uses too.</param>
 /// <param name="pools">Creates the pools of socket buffers.</param>
 /// <param name="threads">The threads of the connections.</param>

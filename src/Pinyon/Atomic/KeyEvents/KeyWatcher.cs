@@ -26,7 +26,9 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     //
     // The owner ends the lease if a report fails, if too many reports are queued, or if its slots change. This node
     // renews three times per second. When a request fails or a reply has another number, all watches count as lost.
-    // See docs/internals/decisions.md#redis-connections for why near caches have leases of their own.
+    //
+    // The read leases of near caches cannot do this job: owners record only key hashes for them, for ten seconds, and
+    // report neither expirations nor prefixes.
 
     /// <summary>The maximum number of prefixes that one node watches. Owners compare each with every write.</summary>
     public const int MaxPrefixes = 128;

@@ -230,8 +230,10 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
         return group.ExecuteBatchAsync(request, CancellationToken.None);
     }
 
-    // All coordinators prefer the same owner. Transactions on the same keys then wait for each other there, while they
-    // have no locks, and do not meet at the other owners.
+    // The first attempt asks all owners for their locks at once. After a conflict, the transaction first waits at one
+    // of the conflicting owners, and so do its successors in the TransactionQueue. That owner is chosen by name, so all
+    // coordinators prefer the same one. Transactions on the same keys then wait for each other there, while they have
+    // no locks, and do not meet at the other owners.
     private void RecordConflict(RequestRouter group, ProcedureCall[] calls, ItemOutcome[] outcomes)
     {
         if (!Array.Exists(outcomes, static outcome => outcome.Result.Status is PeerStatus.Conflict)) return;

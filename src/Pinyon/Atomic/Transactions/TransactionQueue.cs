@@ -11,7 +11,8 @@ internal sealed class TransactionQueue(RequestRouter group, TimeProvider time)
 {
     // A transaction starts when all earlier ones that share a key with it have ended. The owners then see only one
     // contender of each node for a key, however many clients the node has. The queue only saves work: the locks at the
-    // owners still make transactions serializable.
+    // owners still make transactions serializable. A transaction that has waited half a second for a lock leaves the
+    // queue, and so do all behind it.
     //
     // A transaction holds its keys for two or three round trips, which would limit a hot key to a few hundred commands
     // per second. Small commands that have waited therefore form a batch, which the oldest of them runs as one

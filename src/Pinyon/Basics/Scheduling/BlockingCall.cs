@@ -6,7 +6,7 @@ namespace Pinyon.Scheduling;
 /// </summary>
 /// <remarks>
 /// An instance is installed as the request's synchronization context, so every continuation runs on the blocked thread.
-/// See docs/internals/decisions.md#caller-threads.
+/// Blocked callers could otherwise exhaust the thread pool.
 /// </remarks>
 internal sealed class BlockingCall : PinyonContext
 {

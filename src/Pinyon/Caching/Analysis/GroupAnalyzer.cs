@@ -9,7 +9,7 @@ namespace Pinyon.Analysis;
 /// A read is counted by the node that answers it: from its store, its near cache or its L1 cache. Only the events that
 /// a <see cref="Sampler"/> selects take the lock, so the cost per second is bounded. The counters cover the current and
 /// the previous minute of the hybrid logical clock. All nodes therefore count the same period, and one node's L1 hits
-/// can be compared with another node's misses.
+/// can be compared with another node's misses. A group's counters take up to about 300 KB.
 /// </remarks>
 internal sealed class GroupAnalyzer(string group, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
 {

@@ -81,8 +81,9 @@ internal struct EntryHeader
 
     /// <summary>Returns how long another member may serve a copy of the entry, or 0 if it must not keep one.</summary>
     /// <remarks>
-    /// The result is at most a third of the time to idle, because hits on a copy do not reset the idle timer at the
-    /// owner. The member must then read from the owner again, which resets the timer before the entry expires.
+    /// A copy never outlasts the entry's expiration or next refresh. The result is also at most a third of the time to
+    /// idle, because hits on a copy do not reset the idle timer at the owner. The member must then read from the owner
+    /// again, which resets the timer before the entry expires.
     /// </remarks>
     public readonly long GetCopyLifetime()
     {

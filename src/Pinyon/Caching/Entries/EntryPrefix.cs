@@ -16,7 +16,7 @@ internal readonly ref struct EntryPrefix
     //     bit 0: a negative cache entry (a cached "not found")
     //     bit 1: the load section is present
     //     bit 2: tags are present
-    //     bit 3: the entry was loaded by a fallback node
+    //     bit 3: the entry is provisional (see IsProvisional)
     //     bit 4: a content type is present
     //     bits 5 to 7: the data type. A string is 0, so a string needs no prefix.
     //

@@ -29,11 +29,11 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // While member lists differ, a slot's owner can be missing from this node's list. Such an owner is known from its
     // slot status, and receives both rounds over a temporary connection.
 
-    // A member that is down does not fail the broadcast. No other node serves the invalidated entries, whether as
-    // replicas, fallback entries or near-cache entries, and the member receives the watermark when it reconnects. The
-    // member may be unreachable only from this node, however, and still serve other nodes. Each round that skips a
-    // member is therefore also relayed through a second member, just as a fallback node pings the owner before it
-    // accepts a write.
+    // A member that is down does not fail the broadcast, which would otherwise fail for as long as a killed member
+    // stays in a static list. No other node serves the invalidated entries, whether as replicas, fallback entries or
+    // near-cache entries, and the member receives the watermark when it reconnects. The member may be unreachable only
+    // from this node, however, and still serve other nodes. Each round that skips a member is therefore also relayed
+    // through a second member, just as a fallback node pings the owner before it accepts a write.
 
     /// <summary>
     /// The minimum time to wait for a member's reply, even if the request timeout is shorter. The transport needs this

@@ -39,6 +39,10 @@ internal sealed class TagRemovalCoordinator(
     // * A reader could otherwise miss the entry at its owner, and later find a copy on a member that is not prepared.
     //
     // The second point holds across groups too, so a page and the entries from which it was built are removed together.
+    //
+    // The requests wait at their owner. Waiting at the caller would need a third round, and would delay unrelated keys.
+    // A removal for a database transaction is not announced before that transaction's commit, which may take long or be
+    // rolled back.
 
     /// <summary>
     /// How long removals avoid this class after one that was not confirmed, in milliseconds. The cause often lasts, and
@@ -56,7 +60,10 @@ internal sealed class TagRemovalCoordinator(
     private readonly ConcurrentDictionary<string, TagRemovalBatcher> _batchersByGroups = new(StringComparer.Ordinal);
     private long _pausedUntil;
 
-    /// <summary>Removes the entries that have any of the tags, if all members are up and agree.</summary>
+    /// <summary>
+    /// Removes the entries that have any of the tags, if all members and clients are up and confirm, and no member has
+    /// another member list.
+    /// </summary>
     /// <param name="tags">The tags.</param>
     /// <param name="furtherGroups">The other groups of this node from which the tags are removed.</param>
     /// <returns>False if the removal may be incomplete. The caller must then use a <see cref="Broadcaster"/>.</returns>

@@ -8,7 +8,8 @@ namespace Pinyon.Migration;
 /// </summary>
 /// <remarks>
 /// A publication takes time in proportion to the number of members, and can cause a status to each of them. Waiting
-/// also saves work, because later events share the next publication, and a later status replaces an unsent one.
+/// also saves work, because later events share the next publication, and a later status replaces an unsent one. From 64
+/// members on, a node publishes only once per tick of 100 ms, and a slot can stay sealed for several ticks.
 /// </remarks>
 internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
 {

@@ -10,9 +10,9 @@ namespace Pinyon.Migration;
 /// </summary>
 internal sealed class OutageArbiter
 {
-    // Both sides of an outage serve all slots, so a takeover proves nothing: an isolated node takes over everybody's
-    // slots, with old or empty copies. Nor does a node know that it was absent, unless it has sent something. Each node
-    // therefore counts its witnesses, the reachable members that have lost the same member:
+    // Both sides of an outage take over all slots, so a takeover proves nothing: an isolated node takes over
+    // everybody's slots, with old or empty copies. Nor does a node know that it was absent, unless it has sent
+    // something. Each node therefore counts its witnesses, the reachable members that have lost the same member:
     //
     //   side size   0         this node was paused
     //               1         no outage, or nobody has confirmed it

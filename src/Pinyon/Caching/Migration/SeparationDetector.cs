@@ -13,6 +13,9 @@ internal sealed class SeparationDetector(int minMembers, string minMembersOption
     // left or exited. Exactly half is enough to serve, so that the survivor of two nodes does. A long silence counts
     // only below the minimum, where it keeps a node from serving alone after its links have failed one by one.
     //
+    // As in Redis Cluster and Hazelcast, a node that is cut off serves nothing, not even updates of its own keys. It
+    // never refuses connections, because members would take that for its exit, and update its keys at once.
+    //
     //   Connected ──► CutOff ──► CatchingUp ──► Connected
     //             1          2              3
     //

@@ -53,7 +53,9 @@ internal sealed class SlotStateMachine
     //
     // The preferred member of a slot is the first one in its preference list that is neither leaving nor unreachable
     // (see OwnerSelector). A slot that no reachable member owns is taken over by its heir: the first member with a
-    // complete copy, or else the preferred member. A fallback node is simply the owner of a slot that it took over.
+    // complete copy, or else the preferred member. A fallback node is simply the owner of a slot that it took over. If
+    // the source of a migration fails and no member has a complete copy, the target serves the entries that it has
+    // received.
     //
     // The heir takes over at once if the owner was lost. Otherwise it first runs two rounds, in each of which it asks
     // all members for their status, because one round could miss a slot that is moving between two of them. Members
@@ -832,7 +834,8 @@ internal sealed class SlotStateMachine
     }
 
     // This is the one rule for retaining entries. This node retains a slot's entries while it claims or drains the
-    // slot, while an owner replicates the slot here, and while the slot has no owner.
+    // slot, while an owner replicates the slot here, and while the slot has no owner. It drops all other entries, so
+    // that they cannot reappear as stale values.
     private void UpdateStored(SlotSet held, SlotSet ownedElsewhere)
     {
         ReplicaSlots before = Stored;

@@ -9,9 +9,10 @@ namespace Pinyon.NearCaching;
 /// </summary>
 internal sealed class RemovalFilter(InvalidationWatermarks watermarks, MonotonicTime time)
 {
-    // Every member receives every removal and knows the tags of its copies, so owners send no invalidations. But a copy
-    // must become unusable before its owner applies the removal, or a reader could see the entry disappear and return.
-    // The removal is therefore announced first (see RemovalAnnouncer):
+    // Every member receives every removal and knows the tags of its copies, so owners send no invalidations, which
+    // would cost a message between every two members. But a copy must become unusable before its owner applies the
+    // removal, or a reader could see the entry disappear and return. The removal is therefore announced first (see
+    // RemovalAnnouncer):
     //
     //   this node   announcement ── no matching copy is served ── final watermark ── older copies are invalid
     //   owner                        removes the entries

@@ -22,6 +22,7 @@ internal sealed class EntryMutator(
     public EntryEditor Editor { get; } = new(reader, largeValues, writer, times, time);
 
     /// <summary>Returns whether a lease holder's value is <see cref="EntryPrefix.IsProvisional"/>.</summary>
+    /// <remarks>It can be so only in a group with replicas, and only if it has at most 64 KB.</remarks>
     public Func<CacheKey, bool> IsLoadProvisional { private get; init; } = static _ => false;
 
     private AtomicUpdater Updater => field ??= new(Editor, clock, time);

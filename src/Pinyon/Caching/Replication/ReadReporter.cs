@@ -19,7 +19,9 @@ internal sealed class ReadReporter
     //                     ◄─ x: found, y: not found ─────────── has evicted y, or y has expired
     //   queues y          ── Replicate y ─────────────────────► stores y as a frequently used entry
     //
-    // Reports carry the entry's state, not a number of reads, so they can be lost, repeated or reordered.
+    // Reports carry the entry's state, not a number of reads, so they can be lost, repeated or reordered. Forwarding
+    // every read would cost in proportion to the read rate, and a sample would miss a session that is read once a
+    // minute. Eviction cannot be left to the owner, because a replica shares its memory with the entries that it owns.
     //
     // A message costs both members far more than an item does, so a few reads wait for others. Only a read that
     // postpones an expiration never waits, because a failover would make its entry expire early.

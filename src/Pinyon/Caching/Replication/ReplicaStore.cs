@@ -283,7 +283,9 @@ internal sealed class ReplicaStore(
     private ulong GetKnownUntil(in CacheKey key) =>
         IsDraining(key.Slot) ? HybridClock.Subtract(clock.Now, MaxReplicationDelay) : clock.Now;
 
-    // An earlier owner of the slot may have forgotten any removal that is older than the tombstone lifetime.
+    // An earlier owner of the slot may have forgotten any removal that is older than the tombstone lifetime. That
+    // applies even if nobody has deleted anything: this node cannot tell a frozen member from one that has served the
+    // slot meanwhile, and has left since.
     private ulong GetMaxForgottenVersion(in CacheKey key, ulong outageEnd)
     {
         ulong expired = HybridClock.Subtract(outageEnd, TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime));

@@ -65,6 +65,8 @@ internal sealed class ReplicationReceiver(
         bool isMerge = isOwner || states.Draining.Contains(slot) || states.Yielded.Contains(slot);
         if (!entries.ResolveProvisional(item, isMerge)) return new PeerResult(PeerStatus.Stored);
 
+        // An entry from before an outage can arrive after this node has evicted a newer value. Ignore the entry if this
+        // node has no record of the key, and the key's shard evicts and has already lost a newer entry.
         if (isOwner && PrecedesTakeover(states, request.Header.Sender, item) && entries.MayHaveBeenEvicted(item))
         {
             return new PeerResult(PeerStatus.Stored);
@@ -181,7 +183,8 @@ internal sealed class ReplicationReceiver(
 
     // Returns whether an entry was written before this node took its slot over with a complete copy. Any write that
     // this node has accepted since then is newer, even if the write has left no record. Such an entry comes from the
-    // lost owner when it returns, or from another replica of that owner.
+    // lost owner when it returns, or from another replica of that owner. Another replica's entry is recognized only
+    // while the lost owner is still the slot's assigned owner.
     private bool PrecedesTakeover(SlotStates states, string sender, in PeerItem item)
     {
         if (replicator.Sender.Counts.Lowest == 0) return false;

@@ -4,6 +4,12 @@ using Pinyon.Operations;
 namespace Pinyon.Requests;
 
 /// <summary>Collects the batches of a <see cref="SharedFrame"/>, sends it, and gives each caller its results.</summary>
+/// <remarks>
+/// Callers share a frame only if their deadlines are within 10 ms, and writes only if they have the same replicas. A
+/// caller's items enter a frame together or not at all, and each carries its caller's memory limit. A failed frame
+/// counts as the first attempt of each item, with the frame's write deadline. <c>SharedFrameTests</c> checks that
+/// callers do not affect each other.
+/// </remarks>
 internal sealed class OpenFrame : IFrameSender
 {
     /// <summary>The number of frame buffers that each thread retains for reuse.</summary>

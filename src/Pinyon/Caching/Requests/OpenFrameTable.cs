@@ -5,8 +5,9 @@ namespace Pinyon.Requests;
 
 /// <summary>The shared frames to which the callers on one thread append items until its turn ends.</summary>
 /// <remarks>
-/// A turn is one pass of an <see cref="IoThread"/> over its sockets, or one <see cref="ContinuationBatch"/>. Outside a
-/// turn, each caller sends its frames at once. No frame waits for a timer.
+/// A turn is one pass of an <see cref="IoThread"/> over its sockets, or one <see cref="ContinuationBatch"/>. A full
+/// frame is sent before the turn ends. Outside a turn, each caller sends its frames at once. No frame waits for a
+/// timer.
 /// </remarks>
 internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
 {

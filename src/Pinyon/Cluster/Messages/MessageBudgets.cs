@@ -16,9 +16,9 @@ internal sealed class MessageBudgets
     //
     // A request acquires each budget at most once, from left to right. A holder of the last budget never waits for
     // another member: it releases its bytes when the reply has been passed to the caller, or when a client of this node
-    // has read it. So the waits cannot form a cycle. Sending a request needs no budget, because its values
-    // stay in the caller's memory. Borrowing from the parent adds no wait between stages, because an empty budget
-    // always admits one message.
+    // has read it. So the waits cannot form a cycle. Sending a request needs no budget, because its values stay in the
+    // caller's memory. Borrowing from the parent adds no wait between stages, because an empty budget always admits one
+    // message. That message can have any size, so the limits are not exact.
     //
     // A large value arrives in chunks, and only its unread part counts against the budget for received replies. If the
     // caller needs the whole value in memory, the value's length is reserved in the reassembly budget, which comes last

@@ -25,6 +25,15 @@ namespace Pinyon.Placement;
 /// </remarks>
 internal sealed class SlotTable
 {
+    // The parameters come from a comparison in which each of 100 members left in turn. Imbalance is the largest slot
+    // count divided by the mean, and movement is the number of moved slots divided by the minimum.
+    //
+    //   virtual nodes   cap     imbalance   worst movement
+    //   512             none    1.20        1.00
+    //   128             110%    1.10        1.28
+    //   512             110%    1.10        1.12             chosen
+    //   512             105%    1.05        1.33
+
     /// <summary>The member index that means "no such member".</summary>
     public const int None = -1;
 
@@ -50,7 +59,7 @@ internal sealed class SlotTable
     public const int CapPercent = 110;
 
     // The version of the slot assignment algorithm. It is included in the ring checksum, so that nodes with different
-    // algorithms get different checksums.
+    // algorithms get different checksums. Raise it with any change to the algorithm.
     private const byte AlgorithmVersion = 1;
 
     /// <summary>The most members of a cluster that is not large; see <see cref="IsLargeCluster"/>.</summary>
@@ -212,6 +221,7 @@ internal sealed class SlotTable
         int size = excludesZones ? _zones.Count : Members.Members.Length;
 
         // Respecting the cap at later ranks takes one assignment for each combination of preceding members or zones.
+        // With many members or zones, the third and later positions of a preference list therefore ignore the cap.
         if (rank > 1 && size > MaxSmallClusterSize)
         {
             return found[slot] = (ushort)FindNextMember(slot, member => !excluded.Contains(member));

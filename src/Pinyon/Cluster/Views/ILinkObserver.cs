@@ -17,6 +17,12 @@ internal interface ILinkObserver
     void OnLinkDown(MemberLink link, PeerException reason);
 
     /// <summary>Called once when <see cref="MemberLink.HasExited"/> becomes true for a member that is down.</summary>
+    /// <remarks>
+    /// An exit ends what would otherwise wait for a timeout: the member's renewed load leases, its uncommitted
+    /// transactions, the reservation of its updates, and its place in the count of a node that is cut off. Read leases,
+    /// prepared removals and leases of a fixed duration keep their timeouts, and so does everything that a client node
+    /// or a silent member holds.
+    /// </remarks>
     void OnMemberExited(MemberLink link)
     {
     }

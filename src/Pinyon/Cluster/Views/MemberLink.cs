@@ -11,6 +11,20 @@ namespace Pinyon.Views;
 /// </remarks>
 internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
 {
+    // Each node decides for itself that a member is down, in these cases:
+    //
+    // * A connection attempt is refused or times out. A broken connection counts only if reconnecting fails too.
+    // * The member sends nothing for half a second while a request waits, and then does not answer a ping within a
+    //   second (see KeepAliveMonitor).
+    // * The member has restarted and has not joined the cluster yet.
+    // * Another node reports the member as down, and a ping fails.
+    // * One of the two nodes cannot decode the other's slot status.
+    //
+    // A request that times out or is rejected as busy does not mark a member as down. A new member gets four more
+    // seconds to answer until it has sent its first slot status, and a node that is short of processor time waits
+    // longer for all members (see LocalHealth). LinkProber pings a member that is down at least once a second, until it
+    // replies.
+
     /// <summary>
     /// The maximum number of attempts of a ping or another idempotent request whose failure is inconclusive, as when
     /// its connection breaks. If every attempt of a ping fails, the member is marked as down.

@@ -14,6 +14,11 @@ namespace Pinyon.Views;
 /// <param name="isSystemClock">Whether that clock follows the system's tick count, which is cheaper to read.</param>
 internal sealed class PauseDetector(MonotonicTime time, bool isSystemClock)
 {
+    // After a pause, the node serves a slot, even from L1, only after the slot's fallback node has answered, is down,
+    // or has failed three exchanges (see SlotStateMachine and PeerSession). If the fallback node is down but its
+    // replica knows of the takeover, the node yields to that replica. In a large cluster, a node that is short of
+    // processor time ignores pauses that are up to ten seconds longer than MinPause (see GracePeriod).
+
     /// <summary>The shortest pause after which other members may have considered this node down.</summary>
     public static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(900);
 

@@ -26,7 +26,8 @@ internal sealed class ClusterConnector(
     //   GetTopology, to each member, every 10 s ───► the same; keeps the connection open
     //   routes by the new topology ◄──────────────── UpdateTopology, whenever the member's view changes
     //
-    // While members disagree, the client follows the member list that most of them have.
+    // While members disagree, the client follows the member list that most of them have. If members dispute a slot's
+    // owner, the client follows the member that has the fewest such disputes.
 
     /// <summary>How long a member may take to answer a heartbeat, and a host name to resolve.</summary>
     public static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);

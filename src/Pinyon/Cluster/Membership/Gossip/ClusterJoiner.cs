@@ -31,6 +31,9 @@ internal sealed class ClusterJoiner(
     // established clusters. A node has joined once one of its seeds is in its cluster and it has met an established
     // member. If all nodes are new, none is established, and they all count as joined after the join timeout.
     //
+    // A node that loses a name conflict is cut off until the other node has stopped answering its pings, or its seeds
+    // no longer list the other node.
+    //
     // See docs/internals/decisions.md#cluster-identity.
 
     /// <summary>The maximum number of members that an introduction lists, to reveal equal node names.</summary>
