@@ -138,15 +138,27 @@ public sealed class OriginChangeTests
             (await green.GetAsync(Key)).ShouldNotBeNull().Status.ShouldBe(CacheEntryStatus.Hit);
         });
 
-    [Fact]
-    public void Servers_invalidate_the_local_copies_when_a_client_changes_the_origin() =>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Servers_invalidate_the_local_copies_when_a_client_or_a_reload_changes_the_origin(bool isReload) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheGroup blue = await ConnectAsync(cluster, 'X', "blue");
             for (int i = 0; i < 5; i++) await blue.GetAsync(Key);
             blue.Statistics.NearCache.Hits.ShouldBeGreaterThan(0);
 
-            await ConnectAsync(cluster, 'Y', "green");
+            if (isReload)
+            {
+                GroupOptions green = CreateGroup("green");
+                green.Name = blue.Name;
+                foreach (char server in "ab") cluster[server].Api.Groups.Declare(green).ShouldBeEmpty();
+                await cluster.PassAsync(2_000);
+            }
+            else
+            {
+                await ConnectAsync(cluster, 'Y', "green");
+            }
 
             // The first read renews the read lease, under which the later ones could use a copy.
             for (int i = 0; i < 5; i++)

@@ -28,6 +28,8 @@ internal readonly record struct PayloadHeader(
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
     //   ETag          a string, whose bytes may begin with: 0xFF | has queries u8 | if so, the TableReads
     //
+    // The payload repeats the entry's tags, so that a hit can pass them on to an entry that is built from it.
+    //
     // A release takes a payload with a flag that it does not know for a miss: 0.1.0 the flag 64, and 0.2.0 the flag
     // 128. The queries are in the ETag field because 0.1.0 ignores that field unless a factory receives the ETag.
     //

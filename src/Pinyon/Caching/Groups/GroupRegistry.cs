@@ -370,7 +370,13 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             if (hasOtherSlots) return ["placement or use of hash tags"];
             if (options.HasLoader && stored is { Flights: null }) return ["origin"];
 
-            if (stored is not null) GroupUpdater.Adopt(stored, options);
+            if (stored is not null)
+            {
+                ulong oldOrigin = stored.Options.OriginStamp;
+                GroupUpdater.Adopt(stored, options);
+                InvalidateCopiesOfOldOrigin(stored, oldOrigin);
+            }
+
             LocalGroup group = stored ?? CreateLocked(options);
             _lastDeclaredAt.Remove(group);
             _declaredLater.Add(group);
@@ -461,9 +467,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
                 [.. GroupSettings.All.Where(each => !each.IsFixed && each.Get(next) != each.Get(group.Options))];
             if (changed.Length == 0 && next.Unset == group.Options.Unset) continue;
 
-            bool hasNewOrigin = next.OriginStamp != group.Options.OriginStamp;
+            ulong oldOrigin = group.Options.OriginStamp;
             foreach (GroupSetting setting in changed) setting.Set(group.Options, setting.Get(next));
-            if (hasNewOrigin && group.NearCache is { } copies) _node.Tasks.Defer(copies.Invalidator.InvalidateAll);
+            InvalidateCopiesOfOldOrigin(group, oldOrigin);
             group.Options.Unset = next.Unset;
             group.Expiration.SetDefaults(group.Options);
             group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
@@ -478,6 +484,13 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
         if (_sharing.Update(_announcement, _directory.Announcements)) PublishLocked(All);
         UpdateTrackingLocked();
+    }
+
+    // The work is deferred because it sends requests, and the caller holds the lock.
+    private void InvalidateCopiesOfOldOrigin(LocalGroup group, ulong oldOrigin)
+    {
+        if (group.Options.OriginStamp == oldOrigin || group.NearCache is not { } copies) return;
+        _node.Tasks.Defer(copies.Invalidator.InvalidateAll);
     }
 
     // Returns true if a group's replica count has changed. A client announces no replica, which is also what servers of
