@@ -25,7 +25,8 @@ from resp_servers import PINYON
 BENCH = "../../bench"
 RESULTS = f"{BENCH}/results.md"
 HTTP_ROWS = ("get-100b", "get-100kb", "get-1mb", "put-100b", "put-1mb", "batch-get", "miss", "grpc-get",
-             "grpc-set-100kb", "tls-put-100kb", "three-get", "three-put-100b", "three-put-1mb")
+             "grpc-set-100kb", "tls-put-100kb", "three-get", "three-put-100b", "three-put-1mb",
+             "three-unreplicated-put-100b", "three-unreplicated-put-1mb")
 HTTP_COLUMNS = (PINYON, "Go", "nginx", "Result")
 
 # A selection maps a description to a row: its section, the first header cell of its table, and its label.
@@ -129,7 +130,7 @@ def ask_about_http(page: Questions) -> None:
     page.prose("""
         With three nodes, about two thirds of the keys belong to another node than the caller's, and the CPU time is
         that of the whole cluster. Neither cache keeps local copies of these keys. By default, Pinyon also writes each
-        entry to a replica, which Go never does.""")
+        entry to a replica, which Go never does, so only the writes without a replica compare equal work.""")
 
 
 def ask_about_origins(page: Questions) -> None:
