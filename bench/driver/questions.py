@@ -11,6 +11,7 @@ import failover
 import load
 import origin
 import resp
+import shop
 import shop_deployment
 import shop_traffic
 import summary
@@ -128,9 +129,10 @@ def ask_about_http(page: Questions) -> None:
         page.prose(f"**These rows were not measured:** {'; '.join(missing)}.")
     page.caption("http")
     page.prose("""
-        With three nodes, about two thirds of the keys belong to another node than the caller's, and the CPU time is
-        that of the whole cluster. Neither cache keeps local copies of these keys. By default, Pinyon also writes each
-        entry to a replica, which Go never does, so only the writes without a replica compare equal work.""")
+        In the tests with three nodes, about two thirds of the keys belong to another node than the caller's, and the
+        CPU time is that of the whole cluster. Neither Pinyon nor Go's groupcache keeps local copies of these keys. By
+        default, Pinyon also writes each entry to a replica, which groupcache never does, so only the writes without a
+        replica compare equal work.""")
 
 
 def ask_about_origins(page: Questions) -> None:
@@ -150,11 +152,11 @@ def ask_about_origins(page: Questions) -> None:
 def ask_about_groups(page: Questions) -> None:
     page.heading("What does a get cost inside a group?")
     page.prose("""
-        Here, the cache is a library in the caller's process. For a remote get, a second process owns the key, and
-        neither cache keeps local copies. groupcache sends one HTTP request for each key, whereas Pinyon's concurrent
-        callers [share frames](../internals/peer-protocol.md#shared-frames). HybridCache's reads do not share frames, so
-        the result does not apply to them. The local rows give the CPU time of one caller. A typed hit returns a shared,
-        immutable object, as the other caches do, but a get of bytes copies its value out of native memory.""")
+        In these tests, each cache is a library in the caller's process. For a remote get, a second process owns the
+        key, and no cache keeps local copies. groupcache sends one HTTP request for each key, whereas Pinyon
+        [combines the gets of concurrent callers](../internals/peer-protocol.md#shared-frames), except those of
+        HybridCache. The other rows give the CPU time of one caller's local hit. Pinyon's typed groups return a shared
+        object, as the other caches do, but a get of bytes copies its value out of native memory.""")
     page.compare("Operation", GROUP_ROWS)
     page.prose(f"""
         A key that many callers read need not make the hop, because other nodes can keep it in their near caches. In
@@ -167,11 +169,11 @@ def ask_about_groups(page: Questions) -> None:
 def ask_about_redis(page: Questions) -> None:
     page.heading("How does the Redis protocol compare with Redis?")
     page.prose(f"""
-        Each server has one core. Unless a row says otherwise, it receives commands on {resp.CONNECTIONS} connections,
-        and a pipeline has {resp.PIPELINE} commands.
-        One client cannot always saturate a server, so most rows compare
-        the server's CPU time for a command. The rival in a row is the measured server against which Pinyon did worst.
-        `GET` and `SET` were also measured on Garnet, which is designed for more cores than this test gives it.""")
+        Pinyon, Redis and Valkey each get one core. Unless a row says otherwise, a server receives commands on
+        {resp.CONNECTIONS} connections, and a pipeline has {resp.PIPELINE} commands. One client cannot always saturate a
+        server, so most rows compare the server's CPU time for a command. The rival in a row is the measured server
+        against which Pinyon did worst. `GET` and `SET` were also measured on Garnet, which is designed for more cores
+        than this test gives it.""")
     page.compare("Measure", REDIS_ROWS)
     page.prose(f"""
         The three Pinyon nodes share one core, and do more work than the single Redis: all clients connect to one node,
@@ -185,14 +187,15 @@ def ask_about_applications(page: Questions) -> None:
     page.prose(f"""
         One caller on one of {application.INSTANCES} instances uses HybridCache, the output cache and sessions. Pinyon
         is embedded, and another instance owns each key. The alternatives use Redis, whose CPU time counts too. The
-        object is an order, the list has 100 orders, and the page has 38 KB. On a local (L1) hit, FusionCache returns
-        one shared object, whereas the other caches return a copy.""")
+        cached values are an object, a list of 100 such objects, and a page of 38 KB. On a local (L1) hit, FusionCache
+        returns one shared object, whereas the other caches return a copy.""")
     page.compare("CPU time", {label: ("application", "CPU time", label) for label in APPLICATION_ROWS})
     page.prose(f"""
         The next test runs a whole shop on PostgreSQL, with {shop_traffic.REQUESTS_PER_SECOND} requests per second, of
         which {shop_traffic.PERCENT[shop_traffic.CHANGE]}% change a price. The round trip between processes is
         {shop_deployment.ROUND_TRIP_MS} ms. A page is stale if it shows an older price than one that was acknowledged
-        before the request began. Counts are per round, and the last row is from a rolling deployment.""")
+        before the request began. The chart's counts are for
+        {shop.STEADY_SECONDS[shop_traffic.STRINGS]} seconds of traffic.""")
     page.blocks.append("![A shop with Pinyon, Microsoft's HybridCache and FusionCache](benchmarks/overview.svg)")
     page.caption("shop")
     page.heading("Automatic invalidation", level=3)

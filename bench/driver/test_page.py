@@ -178,7 +178,8 @@ class PublishTests(unittest.TestCase):
 
     def test_saved_runs_of_the_http_section_are_combined_and_missing_rows_are_named(self):
         later = http_data(3, ["get-1mb"]) | {"programs": {"Pinyon": "0.3.0+dddd (native)"}, "failed": ["miss"]}
-        files = [self.save("first.json", http_data(1, ["get-100b", "get-1mb", "miss"])), self.save("second.json", later)]
+        earlier = http_data(1, ["get-100b", "get-1mb", "miss"])
+        files = [self.save("first.json", earlier), self.save("second.json", later)]
 
         publish.write_saved_results(self.root, files)
 

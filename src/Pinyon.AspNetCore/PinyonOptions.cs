@@ -132,8 +132,8 @@ public sealed class PinyonOptions
     public int MinMembers { get; set; } = 1;
 
     /// <summary>
-    /// How long updates of a silent member's keys fail with <see cref="CacheFailure.UpdateRefused"/>, before another
-    /// node applies them to its own entries. An update is a write that depends on the current value, such as an
+    /// How long updates of a key fail with <see cref="CacheFailure.UpdateRefused"/> while its owner does not answer.
+    /// Afterwards, another node accepts new updates. An update is a write that depends on the current value, such as an
     /// increment or a conditional set. The range is zero to one hour, and the default is 10 seconds.
     /// </summary>
     /// <remarks>

@@ -38,9 +38,10 @@ internal static class Settings
     /// </summary>
     public static Setting[] ImitatedFlags =>
     [
-        new("--port PORT", "Alone, the same as --http PORT. With one hyphen or with another flag of this section, it "
-            + "is the port flag of another cache, and members connect to PORT - 100. With --peer, members connect to "
-            + "PORT itself. The flags of other caches imply --memory 256MB and their eviction policy.")
+        new("--port PORT", "Alone, --port is the same as --http PORT. With one hyphen, or with another flag of one of "
+            + "the caches that Pinyon replaces, it is that cache's port flag, and members connect to PORT - 100. With "
+            + "--peer, members connect to PORT itself. The flags of other caches imply --memory 256MB and their "
+            + "eviction policy.")
             { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "1", Max = "65535" },
         new("--ip ADDR", "For compatibility with LRUcache, a cache server that Pinyon replaces: the IP address on "
             + "which this node listens for clients and members. Implies --root-api documents, which serves LRUcache's "
@@ -175,14 +176,15 @@ internal static class Settings
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
         new("--min-members COUNT", "The number of members, including this node, that a starting node must reach. Until "
             + "then, it is not ready, its reads miss, and it refuses writes. If silent members later leave a node "
-            + "below this number, it refuses updates, such as INCR and HSET. If they are most of its cluster, it "
-            + "serves nothing until it has this number again. Members that leave or exit do not count.",
+            + "below this number, it refuses updates, such as INCR and HSET. If most of its cluster is silent, it "
+            + "serves nothing until it has this number again. Members that leave or exit do not count as silent.",
             "Use a majority of the nodes, so that a node that restarts without its network cannot overwrite the "
             + "cluster's entries. Discovery must then list unready nodes too.") { Default = "1", Min = "1" },
-        new("--update-failover-timeout TIME", "How long updates of a silent member's keys fail, before another node "
-            + "applies them to its own entries. An update is a write that depends on the current value, such as INCR "
-            + "or HSET. An outage that ends 2 s before this timeout loses no update. The keys of a process that has "
-            + "exited are taken over at once.",
+        new("--update-failover-timeout TIME", "How long other nodes refuse updates of a key whose owner does not "
+            + "answer. An update is a write that depends on the current value, such as INCR or HSET. Afterwards, "
+            + "another node accepts new updates, although its entry can be old or missing. An outage that ends 2 s "
+            + "before this timeout loses no acknowledged update. The keys of a process that has exited are taken over "
+            + "at once.",
             "A longer timeout protects longer outages, but updates fail for longer after a host has died. With 0s, "
             + "no update is refused, even below --min-members.") { Default = "10s", Min = "0s", Max = "1h" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
@@ -282,8 +284,8 @@ internal static class Settings
         new("--midpoint-old-percent PERCENT", "The midpoint-lru eviction policy keeps new entries in an old segment, "
             + "which is evicted first, until a hit promotes them. This setting is the size of that segment, as a "
             + "percentage of the LRU list. It corresponds to MySQL's innodb_old_blocks_pct.",
-            "In midpoint LRU, new entries start in the old segment of the list. A larger old segment gives them "
-            + "more time to be read again, but leaves less space for entries that have already been read again.")
+            "A larger old segment gives new entries more time to be read again, but leaves less space for entries "
+            + "that have already been read again.")
             { Default = "37", Min = "5", Max = "95" },
         new("--midpoint-old-time TIME", "The midpoint-lru eviction policy evicts new entries first, unless a hit has "
             + "promoted them. This setting is how old an entry must be before a hit promotes it. It corresponds to "

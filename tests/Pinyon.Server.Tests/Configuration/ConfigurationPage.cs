@@ -65,8 +65,8 @@ internal static partial class ConfigurationPage
         * `JoinLocal` forms a cluster of the instances on one machine. It is on in the Development environment, unless
           membership is configured. Elsewhere, an application without a cluster starts only if it is `false`.
 
-        Some defaults differ from the server's. `MemoryBytes` is a quarter of the available memory, up to 256 MB,
-        `MigrationTimeout` is 25 s, and `MigrationBytesPerSecond` is unlimited. In a cluster across machines,
+        Some defaults of an application differ from the server's. `MemoryBytes` is a quarter of the available memory, up
+        to 256 MB, `MigrationTimeout` is 25 s, and `MigrationBytesPerSecond` is unlimited. In a cluster across machines,
         `PeerEndpoint` listens on all interfaces.
 
         `Groups:hybrid` also accepts the options of `HybridCache`: `Expiration`, `LocalCacheExpiration`, `MaxKeyLength`,
@@ -85,7 +85,7 @@ internal static partial class ConfigurationPage
 
         ## Group options
 
-        On the command line, use an option's name: `--groups 'users;ttl=60s'`. Elsewhere, use its key:
+        On the command line, use a group option's name: `--groups 'users;ttl=60s'`. Elsewhere, use its key:
         `"Groups": {"users": {"TimeToLive": "60s"}}` or `PINYON__GROUPS__users__TIME_TO_LIVE=60s`. Keys from several
         sources are merged, but a list such as `--groups 'users,orders'` replaces the groups of lower-priority sources.
 
