@@ -139,7 +139,8 @@ def render_shop(page: Page, data: dict[str, shop.Rounds]) -> None:
 
         A response is stale if it shows an older price than one that was acknowledged in the same phase before the
         request began. A stale response can save a query. The queries are those for products, without the price change
-        itself, and the statements include everything that PostgreSQL executes. CPU time covers the instances, Redis and
+        itself, but with the two by which Pinyon reads a saved row and its table's columns afterwards. The statements
+        include everything that PostgreSQL executes. CPU time covers the instances, Redis and
         PostgreSQL. Memory is the proportional set size of the instances and Redis.""")
     page.chart("shop", charts.bar_chart, "CPU time per request of a shop (lower is better)",
                {title: medians(data[phase], "cpu") for phase, title in summary.SHOP_PHASES.items()

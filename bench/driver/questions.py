@@ -195,7 +195,8 @@ def ask_about_applications(page: Questions) -> None:
         which {shop_traffic.PERCENT[shop_traffic.CHANGE]}% change a price. The round trip between processes is
         {shop_deployment.ROUND_TRIP_MS} ms. A page is stale if it shows an older price than one that was acknowledged
         before the request began. The chart's counts are for
-        {shop.STEADY_SECONDS[shop_traffic.STRINGS]} seconds of traffic.""")
+        {shop.STEADY_SECONDS[shop_traffic.STRINGS]} seconds of traffic. Pinyon's queries include two after each price
+        change, which read the saved row and its table's columns.""")
     page.blocks.append("![A shop with Pinyon, Microsoft's HybridCache and FusionCache](benchmarks/overview.svg)")
     page.caption("shop")
     page.heading("Automatic invalidation", level=3)
