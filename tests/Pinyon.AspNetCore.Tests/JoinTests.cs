@@ -73,11 +73,13 @@ public sealed class JoinTests
         await first.StartAsync(Token);
         await second.StartAsync(Token);
         var port = second.Services.GetRequiredService<NodeHostedService>();
-        Task leaving = port.StoppingAsync(Token);
+        Task firstStop = port.StoppingAsync(Token);
 
         await port.StoppingAsync(Token);
 
-        leaving.IsCompletedSuccessfully.ShouldBeTrue();
+        // Both stops resume after the leave, on any threads and in any order, so the first one may still be running.
+        port.IsLeaving.ShouldBeFalse();
+        await firstStop;
     }
 
     [Theory]
