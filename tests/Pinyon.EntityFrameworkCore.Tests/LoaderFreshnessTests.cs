@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Serialization;
 using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -167,6 +168,7 @@ public sealed class LoaderFreshnessTests
     [InlineData("bytes", "shape", Day, true)]
     [InlineData("bytes", "written", 0, false)]
     [InlineData("bytes", "written", Day, false)]
+    [InlineData("bytes", "written shape", Day, false)]
     [InlineData("bytes", "current release", 0, false)]
     [InlineData("hybrid", "provisional", Day, false)]
     [InlineData("typed", "provisional", Day, false)]
@@ -178,7 +180,12 @@ public sealed class LoaderFreshnessTests
         ulong version = group.Api.L2.NextVersion();
         var item = new PeerItem("1", "7"u8.ToArray(), TimeToLive: timeToLive)
         {
-            ContentType = kind is "shape" ? "application/octet-stream; shape=0123" : null,
+            ContentType = kind switch
+            {
+                "shape" => "application/octet-stream; shape=0123",
+                "written shape" => TypeShape.Of(typeof(Product), options: null).WrittenMediaType.ShouldNotBeNull(),
+                _ => null,
+            },
             State = new(version) { IsForOwner = true, IsProvisional = kind is "provisional" or "current release" },
         };
         var header = new PeerHeader(group.Router.View.RingChecksum, version, false, ulong.MaxValue) { Sender = "old" };

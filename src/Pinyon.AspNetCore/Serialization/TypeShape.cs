@@ -9,7 +9,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace Pinyon.AspNetCore.Serialization;
 
 /// <summary>
-/// A hash of the members of a cached type, and of all types that they contain. Loaded entries and all entries of
+/// A hash of the members of a cached type, and of all types that they contain. The entries of typed groups and of
 /// <c>HybridCache</c> record it, so that a release whose type has other members misses, instead of reading a missing
 /// member as zero. That includes a value of <c>SetAsync</c>, although it may be impossible to load again, because a
 /// caller must expect a miss but cannot recognize a wrong zero.
@@ -29,14 +29,21 @@ internal sealed class TypeShape
     private TypeShape(string? text)
     {
         Text = text;
-        MediaType = text is null ? null : $"application/octet-stream; {text}";
+        LoadedMediaType = text is null ? null : $"application/octet-stream; {text}";
+        WrittenMediaType = text is null ? null : $"application/octet-stream; by=set; {text}";
     }
 
     /// <summary>The shortest content type that has the shape, or null if the type's name describes it fully.</summary>
     public string? Text { get; }
 
-    /// <summary>The content type for an entry that HTTP clients may read, or null like <see cref="Text"/>.</summary>
-    public string? MediaType { get; }
+    /// <summary>The content type of a typed group's loaded entry, or null like <see cref="Text"/>.</summary>
+    public string? LoadedMediaType { get; }
+
+    /// <summary>
+    /// The content type of a typed group's written entry, or null like <see cref="Text"/>. It differs from that of a
+    /// loaded entry, whose life a rolling upgrade may shorten.
+    /// </summary>
+    public string? WrittenMediaType { get; }
 
     /// <summary>Computes the shape of a type.</summary>
     /// <param name="type">The cached type.</param>

@@ -55,7 +55,11 @@ internal class TypedGroup<TKey, TValue>(
     {
         ArgumentNullException.ThrowIfNull(value);
         value = codec.Materialize(value);
-        var serialized = new CacheValue(codec.ToBytes(value), codec.TypeId, options.TimeToLive) { Tags = options.Tags };
+        var serialized = new CacheValue(codec.ToBytes(value), codec.TypeId, options.TimeToLive)
+        {
+            Tags = options.Tags,
+            ContentType = codec.Shape.WrittenMediaType,
+        };
         if (codec.Copy(value, serialized.Bytes).Loss is { } loss) throw new NotSupportedException(loss);
         return serialized;
     }

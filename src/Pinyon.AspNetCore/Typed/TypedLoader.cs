@@ -93,7 +93,7 @@ internal sealed class TypedLoader<TKey, TValue>(
         return LoadResult.Found(bytes) with
         {
             Flags = Codec.Copy(value, bytes).Loss is null ? Codec.TypeId : TypeIdentifier.Unreadable,
-            ContentType = Codec.Shape.MediaType,
+            ContentType = Codec.Shape.LoadedMediaType,
         };
     }
 

@@ -257,7 +257,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
             // A write cannot ask for no limit, so it leaves the lifetime to the group.
             TimeSpan? timeToLive = loaded.Options.TimeToLive ?? _group.Api.Options.LoadedTimeToLive;
             if (timeToLive == Timeout.InfiniteTimeSpan) timeToLive = null;
-            var value = new CacheValue(bytes, _codec.TypeId, timeToLive) { ContentType = _codec.Shape.MediaType };
+            var value = new CacheValue(bytes, _codec.TypeId, timeToLive) { ContentType = _codec.Shape.LoadedMediaType };
             var isUnchanged = WriteCondition.IfVersion(old.Version);
             await TryUpdateAsync(_group.TrySetAsync(key, value, isUnchanged, cancellationToken));
         }

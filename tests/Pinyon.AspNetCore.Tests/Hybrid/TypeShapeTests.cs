@@ -7,7 +7,7 @@ using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Tests that a loaded value is a hit only for a type with the members of the type that was loaded.</summary>
+/// <summary>Tests that a value is a hit only for a type with the members of the type that was stored.</summary>
 public sealed partial class TypeShapeTests
 {
     private const string Key = Trio.Key;
@@ -92,12 +92,34 @@ public sealed partial class TypeShapeTests
                 (await next.GetAsync($"{i % 12}")).ShouldBe(new(2, 7));
             }
 
-            // An earlier release of a type has the same full name, unlike the two types of this test.
+            // What 0.2.0 has set has no record of its members, and stays readable.
             uint typeId = TypeIdentifier.GetId(typeof(New.Product));
             await old.Untyped.SetAsync(Key, new CacheValue("""{"Id":3}"""u8.ToArray(), typeId));
             (await next.GetAsync(Key)).ShouldBe(new(3, 0));
         },
         more: pinyon => pinyon.AddTypedGroup<Old.Product, Loader>("products"));
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_typed_group_misses_a_value_that_a_release_with_other_members_has_set(bool isBatch) => Trio.Run(
+        async trio =>
+        {
+            var old = trio.Nodes[0].Get<ITypedGroup<Old.Product>>();
+            var next = trio.Nodes[1].Get<ITypedGroup<New.Product>>();
+            if (isBatch) await old.SetManyAsync([new(Key, new(3))]);
+            else await old.SetAsync(Key, new(3));
+
+            // An earlier release of a type has the same full name, unlike the two types of this test.
+            CacheEntry written = (await old.Untyped.GetAsync(Key))!.Value;
+            uint typeId = TypeIdentifier.GetId(typeof(New.Product));
+            await next.Untyped.SetAsync(Key, new(written.Bytes, typeId) { ContentType = written.ContentType });
+
+            (await next.GetAsync(Key)).ShouldBeNull();
+            (await next.Untyped.GetAsync(Key))!.Value.Bytes.ToArray().ShouldBe("""{"Id":3}"""u8.ToArray());
+            (await old.GetAsync(Key)).ShouldBe(new(3));
+        },
+        more: pinyon => pinyon.AddTypedGroup<Old.Product>("old").AddTypedGroup<New.Product>("new"));
 
     private static async Task<bool> IsHitAsync<TLoaded, TRead>(Trio trio, TLoaded value)
     {

@@ -11,7 +11,7 @@ internal static class UntrackedLoads
     /// <summary>The default bound on the staleness of a database's values, in milliseconds.</summary>
     private const long MaxTimeToLive = 15_000;
 
-    /// <summary>Begins the content type of a typed loader's objects. A typed write has no content type.</summary>
+    /// <summary>Begins the content type of a typed loader's objects, and never that of a typed write.</summary>
     private const string TypedLoadMark = "application/octet-stream; shape=";
 
     /// <summary>Shortens the loaded entries that such a member stores in a tracking group with a loader.</summary>
