@@ -27,11 +27,10 @@ public sealed class WithdrawnTokenTests
         using AsyncUnaryCall<GetResponse> other = server.Client.GetAsync(lease, As(kept));
 
         server.Machine.WithFile("tokens", keptLine);
-        await Task.WhenAny(call.ResponseAsync, request, other.ResponseAsync);
-        await server.Client.SetAsync(new SetRequest { Key = Bytes("k") }, As(kept));
 
         await Should.ThrowAsync<RpcException>(call.ResponseAsync);
         await Should.ThrowAsync<HttpRequestException>(request);
+        await server.Client.SetAsync(new SetRequest { Key = Bytes("k") }, As(kept));
         await other;
 
         static CallOptions As(string token) => Options.WithHeaders([new("authorization", $"Bearer {token}")]);
