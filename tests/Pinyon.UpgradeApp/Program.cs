@@ -23,6 +23,7 @@ builder.AddPinyon(options => options.MemoryBytes = 64 << 20)
         options.CompressAboveBytes = 1000;
     })
     .AddTypedGroup<Item, ItemLoader>("items")
+    .AddTypedGroup<Note>("notes")
     .AddDistributedCache()
     .AddOutputCache()
     .AddEntityFrameworkCore<ItemContext>()
@@ -49,6 +50,10 @@ app.MapPut("/items/{key}/{number:int}", async (string key, int number, ITypedGro
     await items.RemoveAsync(key);
 });
 app.MapGet("/items/{key}", async (string key, ITypedGroup<Item> items) => (await items.GetAsync(key))?.Number);
+
+app.MapPut("/notes/{key}/{number:int}", async (string key, int number, ITypedGroup<Note> notes) =>
+    await notes.SetAsync(key, new Note(number)));
+app.MapGet("/notes/{key}", async (string key, ITypedGroup<Note> notes) => (await notes.GetAsync(key))?.Number);
 
 app.MapPut("/objects/{key}/{number:int}", (string key, int number, HybridCache cache) =>
     cache.SetAsync(key, new Note(number)));

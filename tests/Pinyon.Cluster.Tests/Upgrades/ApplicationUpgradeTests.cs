@@ -24,7 +24,7 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
     [Fact]
     public Task A_roll_to_the_working_tree_and_back_fails_no_request_and_serves_nothing_stale()
     {
-        string[] routes = ["rows", "pages", "items", "objects", "bytes", "sessions"];
+        string[] routes = ["rows", "pages", "items", "notes", "objects", "bytes", "sessions"];
         return new RollingUpgrade<Instance>(_instances, [.. routes.Select(CreateKind)])
             .RunAsync([previous.Build, Build.WorkingTree, previous.Build], afterRestart: ShouldAllCacheAsync);
     }
