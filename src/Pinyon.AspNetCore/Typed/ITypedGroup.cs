@@ -12,9 +12,9 @@ namespace Pinyon;
 /// </para>
 /// <para>
 /// Values are stored exactly as the serializer writes them (JSON by default), so clients in other languages can read
-/// them. An entry's flags identify its type, and an entry of another type is a miss. So is a loaded entry whose type
-/// had other members. An entry with flags below 65,536 is read as <typeparamref name="TValue"/>. Serializer exceptions
-/// propagate to the caller. When a type changes incompatibly, use a new group or new keys for the values that you set.
+/// them. An entry's flags identify its type, and an entry of another type is a miss. So is an entry whose type had
+/// other members, even one that you have set; if its value must remain readable, use a new type and new keys. An entry
+/// with flags below 65,536 is read as <typeparamref name="TValue"/>. Serializer exceptions propagate to the caller.
 /// </para>
 /// </remarks>
 public interface ITypedGroup<TKey, TValue>
