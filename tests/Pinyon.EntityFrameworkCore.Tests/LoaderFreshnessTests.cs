@@ -30,6 +30,9 @@ public sealed class LoaderFreshnessTests
     public async Task A_commit_is_visible_on_every_instance_when_it_returns(string route)
     {
         await using Shop shop = await StartAsync(instances: 2);
+
+        // The read of a cached row waits for the end of its removal, which can overtake the load of a missing row.
+        (await ReadAsync(shop, route)).ShouldBe(0);
         for (int cents = 1; cents <= 4; cents++)
         {
             await using (ShopContext db = shop.Open(cents % 2)) await SetPriceAsync(db, id: 1, cents);
