@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # CONTRIBUTING.md#releases says when to change this.
-readonly revision=a80bdb98af96cd7735b46ed6a4236e7f63baedf7
+readonly revision=f8a76cc5b8193e0df03e96e4af6a35b87c5178c2
 
 readonly folder=$PWD/artifacts/previous-release/$revision application=tests/Pinyon.UpgradeApp
 readonly record=$folder/built-application

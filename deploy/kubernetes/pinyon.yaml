@@ -85,7 +85,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
       containers:
         - name: pinyon
-          image: "pinyon:0.3.0"
+          image: "pinyon:0.4.0"
           ports:
             - {name: http, containerPort: 8000}
             - {name: peers, containerPort: 7946}

@@ -30,7 +30,7 @@ public sealed class IncompatibleClusterTests : IDisposable
 
         (await node.ExitAsync(Cancellation)).ShouldBe(2);
         node.Output.ShouldNotContain("is ready");
-        node.Output.ShouldMatch("pinyon-server: .*protocol 70 to 71, not protocol 3 to 4.*one release at a time");
+        node.Output.ShouldMatch("pinyon-server: .*protocol 70 to 71, not protocol 4 to 5.*one release at a time");
     }
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class IncompatibleClusterTests : IDisposable
 
         await caller.GetStream().WriteAsync(LaterHello, Cancellation);
 
-        await node.Process.LineAsync("speaks protocol 70 to 71, and this node protocol 3 to 4", Cancellation);
+        await node.Process.LineAsync("speaks protocol 70 to 71, and this node protocol 4 to 5", Cancellation);
         using HttpResponseMessage health = await cluster.GetAsync(node, "healthz");
         (await health.Content.ReadAsStringAsync(Cancellation)).ShouldNotContain("protocol");
         health.StatusCode.ShouldBe(HttpStatusCode.OK);

@@ -2,10 +2,7 @@ using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid;
-using Pinyon.AspNetCore.Serialization;
 using Pinyon.Configuration;
-using Pinyon.Messages;
-using Pinyon.Operations;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
@@ -13,7 +10,6 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 public sealed class LoaderFreshnessTests
 {
     private const int Missing = -1;
-    private const long Day = 86_400_000;
 
     private readonly FakeTimeProvider _clock = new();
     private Func<Task> _afterQuery = static () => Task.CompletedTask;
@@ -162,46 +158,6 @@ public sealed class LoaderFreshnessTests
 
         await ReadCountedAsync(shop, "typed", id: 1);
         _factoryRuns.ShouldBe(2);
-    }
-
-    [Theory]
-    [InlineData("bytes", "provisional", 0, true)]
-    [InlineData("bytes", "provisional", Day, true)]
-    [InlineData("bytes", "shape", 0, true)]
-    [InlineData("bytes", "shape", Day, true)]
-    [InlineData("bytes", "written", 0, false)]
-    [InlineData("bytes", "written", Day, false)]
-    [InlineData("bytes", "written shape", Day, false)]
-    [InlineData("bytes", "current release", 0, false)]
-    [InlineData("hybrid", "provisional", Day, false)]
-    [InlineData("typed", "provisional", Day, false)]
-    public async Task Only_a_tracked_loaders_entry_is_shortened_when_it_migrates_from_the_previous_release(
-        string name, string kind, long timeToLive, bool expires)
-    {
-        await using Shop shop = await StartAsync(instances: 1, typed => typed.IgnoreDependencies = true);
-        CacheGroup group = shop.Get<PinyonNode>().GetGroup(name);
-        ulong version = group.Api.L2.NextVersion();
-        var item = new PeerItem("1", "7"u8.ToArray(), TimeToLive: timeToLive)
-        {
-            ContentType = kind switch
-            {
-                "shape" => "application/octet-stream; shape=0123",
-                "written shape" => TypeShape.Of(typeof(Product), options: null).WrittenMediaType.ShouldNotBeNull(),
-                _ => null,
-            },
-            State = new(version) { IsForOwner = true, IsProvisional = kind is "provisional" or "current release" },
-        };
-        var header = new PeerHeader(group.Router.View.RingChecksum, version, false, ulong.MaxValue) { Sender = "old" };
-        var request = new PeerRequest(PeerOperation.Replicate, group.Api.Options.Name, header, [item])
-        {
-            IsFromPreviousRelease = kind is not "current release",
-        };
-        await group.Router.LocalGroup.Executor.ExecuteAsync(request, default(Caller), Token);
-        (await group.GetIfPresentAsync("1", Token)).ShouldNotBeNull();
-
-        _clock.Advance(TimeSpan.FromSeconds(15));
-
-        (await group.GetIfPresentAsync("1", Token) is null).ShouldBe(expires);
     }
 
     private static async Task SetPriceAsync(ShopContext db, int id, int cents)

@@ -1,5 +1,5 @@
 # The image built from the repository's Dockerfile, in a registry that your cluster can pull from.
-image: pinyon:0.3.0
+image: pinyon:0.4.0
 imagePullSecrets: []
 
 # A starting pod is ready only after it has reached a majority of the nodes. Scaling that changes the majority restarts

@@ -24,7 +24,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         Patches = 16,
         Validator = 32,
 
-        /// <summary>The marks of protocol 3.</summary>
+        /// <summary>The marks above.</summary>
         All = 63,
         Dropped = 64,
         LoadState = 128,

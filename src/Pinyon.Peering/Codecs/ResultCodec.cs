@@ -20,7 +20,7 @@ internal static class ResultCodec
     //   content type    length u16 | ASCII
     //   data type       u8
     //   cache status    kind u8 | seconds since the value expired u32
-    //   ETag version    u64, since protocol 4
+    //   ETag version    u64
     //   detail          see DetailCodecs
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
@@ -48,7 +48,7 @@ internal static class ResultCodec
         CacheStatus = 1 << 11,
         ETagVersion = 1 << 12,
 
-        /// <summary>The fields of protocol 3.</summary>
+        /// <summary>The fields before <see cref="ETagVersion"/>.</summary>
         All = (CacheStatus << 1) - 1,
     }
 

@@ -27,7 +27,6 @@ internal sealed class OutboundConnection
     private readonly IPeerObserver? _observer;
     private readonly IGroupExchange? _groups;
     private readonly Requester _requester;
-    private readonly HandshakeQueue _requests;
     private readonly FrameReader _reader = new();
     private readonly KeepAliveMonitor _keepAlive;
     private Stream? _stream;
@@ -54,7 +53,6 @@ internal sealed class OutboundConnection
         };
         Multiplexer = new Multiplexer(Writer, options.Limits.WindowBytes, options.Time);
         Multiplexer.Requester = _requester = new Requester(Multiplexer, member, options, observer, hasAccepted: false);
-        _requests = new HandshakeQueue(_requester, options.Time);
         if (observer?.ClientHandler is { } handler)
         {
             var context = new PeerPortContext(handler, NullLogger.Instance, options.Time) { Limits = options.Limits };
@@ -90,7 +88,7 @@ internal sealed class OutboundConnection
     public Action<OutboundConnection>? StartConnection { private get; init; }
 
     /// <summary>Whether any request is waiting for its reply, or for the rest of a large reply.</summary>
-    public bool HasPendingRequests => _requester.HasPendingRequests || _requests.IsHolding || Multiplexer.IsReceiving;
+    public bool HasPendingRequests => _requester.HasPendingRequests || Multiplexer.IsReceiving;
 
     public Multiplexer Multiplexer { get; }
 
@@ -107,7 +105,7 @@ internal sealed class OutboundConnection
     {
         AnnounceGroups();
         if (request.NeedsWatermarks) Writer.Add(_observer?.Watermarks ?? []);
-        ValueTask<PeerReply> reply = _requests.SendAsync(request, timeout, cancellationToken);
+        ValueTask<PeerReply> reply = _requester.SendAsync(request, timeout, cancellationToken);
         _keepAlive.OnRequestAdded();
         return reply;
     }
@@ -190,7 +188,6 @@ internal sealed class OutboundConnection
             Volatile.Read(ref _stream)?.Dispose();
             if (Version > 0) _observer?.OnDisconnected();
             Multiplexer.Close(exception);
-            _requests.Release();
         }
     }
 
@@ -275,7 +272,6 @@ internal sealed class OutboundConnection
             _version = HelloMessage.NegotiateVersion(_localHello!.Peer, peer)!.Value;
             Multiplexer.IsCurrentProtocol = _version >= ProtocolVersions.Current;
             Writer.Open(_stream!, hello: default, _observer?.Watermarks ?? []);
-            _requests.Release();
         }
 
         return Version > 0;

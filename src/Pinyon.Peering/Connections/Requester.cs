@@ -56,7 +56,6 @@ internal sealed class Requester
     {
         if (cancellationToken.IsCancellationRequested) return ValueTask.FromCanceled<PeerReply>(cancellationToken);
         if (timeout <= TimeSpan.Zero) return FailImmediately(request, CreateException(PeerFailure.TimedOut, ""));
-        if (!_connection.IsCurrentProtocol) request = PreviousProtocol.Downgrade(request);
         if (_writer.QueuedBytes > MaxQueuedBytes || !_pending.TryAdd(request, timeout, out PendingRequest? pending))
         {
             return FailImmediately(request, _closeException ?? CreateException(

@@ -266,7 +266,7 @@ public sealed class CacheGroup : ICacheGroup
     /// </summary>
     /// <remarks>
     /// Like any write, the call invalidates all copies, and discards the result of a running load. It removes an entry
-    /// that has no such fallback, or whose owner runs the previous release.
+    /// that has no such fallback.
     /// </remarks>
     /// <returns>True if the key had an entry that met <paramref name="condition"/>.</returns>
     /// <exception cref="CacheException">The write failed or its outcome is unknown.</exception>

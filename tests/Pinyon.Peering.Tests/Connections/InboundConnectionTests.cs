@@ -63,7 +63,7 @@ public sealed class InboundConnectionTests : IAsyncLifetime
         await _client.SendAsync(new HelloMessage(PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 }).ToBytes());
 
         HelloMessage answer = await _client.ReadHelloAsync();
-        answer.RejectionReason.ShouldBe("This node speaks protocol 3 to 4, not protocol 0.");
+        answer.RejectionReason.ShouldBe("This node speaks protocol 4 to 5, not protocol 0.");
         answer.Peer.MaxVersion.ShouldBe(ProtocolVersions.Current);
         await _client.WaitForCloseAsync();
     }

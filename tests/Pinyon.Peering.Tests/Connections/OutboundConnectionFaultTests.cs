@@ -134,7 +134,7 @@ public sealed class OutboundConnectionFaultTests : IDisposable
         PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
 
         told.Failure.ShouldBe(PeerFailure.Unreachable);
-        told.Message.ShouldEndWith("speaks protocol 0, not protocol 3 to 4");
+        told.Message.ShouldEndWith("speaks protocol 0, not protocol 4 to 5");
         told.WasNeverSent.ShouldBeTrue();
         await owner.WaitForCloseAsync();
     }

@@ -314,6 +314,6 @@ public sealed class ServerOptionsReaderTests
         using var scene = new TestMachine();
 
         scene.Read("--version").Text.ShouldNotBeNull()
-            .ShouldMatch(@"^pinyon-server 0\.3\.0(\+[0-9a-f]{40})?, peer protocol 3 to 4\n$");
+            .ShouldMatch(@"^pinyon-server 0\.4\.0(\+[0-9a-f]{40})?, peer protocol 4 to 5\n$");
     }
 }

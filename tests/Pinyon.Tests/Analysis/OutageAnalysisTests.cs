@@ -2,7 +2,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Pinyon.Analysis;
 using Pinyon.Entries;
-using Pinyon.Messages;
 using Pinyon.Reports;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
@@ -113,32 +112,6 @@ public sealed class OutageAnalysisTests
             (await ExplainAsync(cluster, 'a', withoutCopy[0])).ShouldBe("deleted");
         });
 
-    [Fact]
-    [Trait("Tier", "integration")]
-    public void Nodes_of_protocol_3_receive_neither_the_mark_of_a_dropped_entry_nor_a_new_cause() =>
-        ChangingCluster.Run("", ChangingCluster.Group(replicas: 1), async cluster =>
-        {
-            List<PeerDetail?> details = [];
-            cluster.WrapTransport = transport => new Protocol3Transport(transport, details);
-            foreach (char name in "abc") cluster.Start($"{name}", "abc");
-            await cluster.PassAsync(10_000);
-            CacheKey key = ChangingCluster.KeyInOrder("bca");
-            await cluster.SetAsync('a', key, "value");
-            cluster.Freeze('b');
-            cluster.Freeze('c');
-            await cluster.PassAsync(TooLong);
-            cluster.Thaw('b');
-            cluster.Thaw('c');
-            await cluster.PassAsync(20_000);
-            details.OfType<PeerEntryState>().ShouldContain(state => state.IsRemoved);
-            details.OfType<PeerEntryState>().ShouldAllBe(state => !state.IsDropped);
-
-            CacheKey other = ChangingCluster.KeysOf(("abc", 'b')).First(each => each != key);
-            cluster['b'].GetGroup("default").Api.Analyzer.RecordRemoval(other.Hash, MissCause.Dropped);
-            (await ExplainAsync(cluster, 'b', other)).ShouldBe("dropped");
-            (await ExplainAsync(cluster, 'a', other)).ShouldBe("no_record");
-        });
-
     // Node a has seen the same two silent members as in a long freeze of both, and has no trace of the delete.
     [Fact]
     [Trait("Tier", "integration")]
@@ -237,26 +210,6 @@ public sealed class OutageAnalysisTests
         }
 
         return misses;
-    }
-
-    /// <summary>Negotiates protocol 3 with every member, and records the details of all requests.</summary>
-    private sealed class Protocol3Transport(IPeerTransport inner, List<PeerDetail?> details) : IPeerTransport
-    {
-        public IPeer Connect(Member member, IPeerObserver? observer = null) =>
-            new Protocol3Peer(inner.Connect(member, observer), details);
-    }
-
-    private sealed class Protocol3Peer(IPeer inner, List<PeerDetail?> details) : IPeer
-    {
-        public int Version => 3;
-
-        public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken token)
-        {
-            details.AddRange(request.Items.Select(item => item.Detail));
-            return inner.SendAsync(request, timeout, token);
-        }
-
-        public void Dispose() => inner.Dispose();
     }
 
     /// <summary>Adds the node's problems to its report, as its host does.</summary>

@@ -177,19 +177,6 @@ public sealed class SlowLoadTests
             replies.ShouldBe([new Reply("nut", 8_000), new Reply("Busy", 3_000)]);
         });
 
-    [Fact]
-    public void A_member_of_the_previous_release_is_told_of_a_timeout_after_its_whole_wait() => Run(async cluster =>
-    {
-        var header = new PeerHeader(0, 0, IsRedirected: false, NotAfter: 0, WaitMilliseconds: 2_900);
-        PeerRequest request = new(PeerOperation.Load, "default", header, [new(Key)]) { IsFromPreviousRelease = true };
-        long start = cluster.Time.GetTimestamp();
-
-        PeerReply reply = await cluster['a'].Handler.HandleAsync(request, CancellationToken.None);
-
-        reply.Results.ShouldBe([new PeerResult(PeerStatus.TimedOut)]);
-        cluster.Time.GetElapsedTime(start).TotalMilliseconds.ShouldBe(2_900);
-    });
-
     private static void RunWithOrigin(Func<VirtualOrigin, Task> test) =>
         VirtualOrigin.Run(nodes: 3, group => group.LoadTimeout = LoadTimeout, test);
 

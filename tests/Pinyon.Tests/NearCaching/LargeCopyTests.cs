@@ -138,10 +138,8 @@ public sealed class LargeCopyTests
         },
         hotReads: new GroupOptions { Name = "default" }.NearCacheMinReadsPerSecond);
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_member_of_the_previous_release_may_not_copy_a_streamed_value(bool isPrevious) => Run(async cluster =>
+    [Fact]
+    public void A_member_may_copy_a_streamed_value() => Run(async cluster =>
     {
         await SetAsync(cluster, fill: 1);
         var header = new PeerHeader(0, 0, IsRedirected: false, NotAfter: 0)
@@ -151,11 +149,12 @@ public sealed class LargeCopyTests
             RequestsLease = true,
             RingChecksum = cluster['a'].View.RingChecksum,
         };
-        PeerRequest get = new(PeerOperation.Get, "default", header, [new(Key)]) { IsFromPreviousRelease = isPrevious };
+        PeerRequest get = new(PeerOperation.Get, "default", header, [new(Key)]);
 
         using PeerReply reply = await cluster['a'].Handler.HandleAsync(get, CancellationToken.None);
 
-        (reply.IsStreamed, reply.Results[0].NearCacheMilliseconds == 0).ShouldBe((true, isPrevious));
+        reply.IsStreamed.ShouldBeTrue();
+        reply.Results[0].NearCacheMilliseconds.ShouldBePositive();
     });
 
     private static byte[] CreateValue(byte fill, int length = Length)

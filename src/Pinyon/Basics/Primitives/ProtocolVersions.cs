@@ -7,7 +7,7 @@ namespace Pinyon.Primitives;
 /// </remarks>
 internal static class ProtocolVersions
 {
-    public const int Current = 4;
+    public const int Current = 5;
 
     public const int Previous = Current - 1;
 

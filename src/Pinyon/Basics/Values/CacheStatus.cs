@@ -22,7 +22,7 @@ internal readonly record struct CacheStatus(CacheStatusKind Kind, uint StaleSeco
     };
 }
 
-/// <summary>The kinds of <see cref="CacheStatus"/>. Protocol 3 has those up to <see cref="Private"/>.</summary>
+/// <summary>The kinds of <see cref="CacheStatus"/>.</summary>
 internal enum CacheStatusKind : byte
 {
     Fresh,

@@ -66,12 +66,8 @@ internal sealed record GroupSnapshot
 
     private static bool IsCount(long count) => count is >= 0 and < MaxCount;
 
-    // Protocol 3 cuts off the end of a long key, so different keys can look the same.
-    private static MissedKey Merge(IGrouping<string, MissedKey> same)
-    {
-        MissedKey most = same.MaxBy(key => key.Misses)!;
-        return same.Key.EndsWith('…') ? most : most with { Misses = same.Sum(key => key.Misses) };
-    }
+    private static MissedKey Merge(IGrouping<string, MissedKey> same) =>
+        same.MaxBy(key => key.Misses)! with { Misses = same.Sum(key => key.Misses) };
 
     private static GroupSnapshot Merge(string name, GroupSnapshot[] parts, int maxRows)
     {

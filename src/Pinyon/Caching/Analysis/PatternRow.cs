@@ -54,7 +54,7 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
 /// <summary>The counters of a <see cref="PatternRow"/>. Members exchange them by number, so only append.</summary>
 internal enum Tally
 {
-    /// <summary>Includes <see cref="Dropped"/> and <see cref="OwnerChanged"/>, which protocol 3 lacks.</summary>
+    /// <summary>Includes <see cref="Dropped"/> and <see cref="OwnerChanged"/>.</summary>
     NoRecord = MissCause.NoRecord,
     Expired = MissCause.Expired,
     Evicted = MissCause.Evicted,

@@ -14,9 +14,6 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
     /// <summary>Whether this node still serves the key to the caller.</summary>
     public bool IsServed => isServed(key);
 
-    /// <summary>Whether the caller asks again if it is told that its load is still running.</summary>
-    public bool CanAskAgain { get; init; }
-
     /// <summary>The ticket of the earlier wait that the caller wants to continue, or zero.</summary>
     public ulong PresentedTicket { get; init; }
 

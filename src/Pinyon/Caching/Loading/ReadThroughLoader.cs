@@ -420,7 +420,7 @@ internal sealed class ReadThroughLoader(
             }
 
             // A load that is still queued gets the whole wait.
-            if (waiter.CanAskAgain) await CompletesWithinAsync(answerAt - clock.PreciseNow);
+            await CompletesWithinAsync(answerAt - clock.PreciseNow);
             if (!IsSuspensible()) await CompletesWithinAsync(deadline - clock.PreciseNow);
             if (!flight.IsCompleted)
             {
@@ -431,7 +431,7 @@ internal sealed class ReadThroughLoader(
             LoadOutcome? outcome = await flight.Completion;
             bool isLarge = outcome is FoundLoad { Value.Length: > PeerResult.MaxInlineValueLength };
             bool lacksTime = isLarge && deadline - clock.PreciseNow < TransferShare * timeout;
-            if (lacksTime && waiter.CanAskAgain) GiveUp(stale: null);
+            if (lacksTime) GiveUp(stale: null);
             else waiter.Accept(outcome);
         }
         catch (OperationCanceledException) when (IsSlow(flight) && !flight.IsCompleted)
@@ -448,7 +448,7 @@ internal sealed class ReadThroughLoader(
         ValueTask<bool> CompletesWithinAsync(TimeSpan wait) => flight.Completion.CompletesWithinAsync(
             wait > TimeSpan.Zero ? wait : TimeSpan.Zero, time, cancellationToken);
 
-        bool IsSuspensible() => waiter.CanAskAgain && flight.Call is { HasStarted: true };
+        bool IsSuspensible() => flight.Call is { HasStarted: true };
 
         void GiveUp(FoundLoad? stale)
         {

@@ -146,7 +146,7 @@ internal sealed class FrameExecutor(
 
         string? contentType = buffer.ContentType;
         buffer.AdvanceWriter();
-        ulong eTagVersion = request.IsFromPreviousRelease ? 0 : entry.ETagVersion;
+        ulong eTagVersion = entry.ETagVersion;
         if (contentType is not null || eTagVersion != 0) result.WriteMetadata(contentType, eTagVersion, _values);
         result.Status = PeerStatus.Found;
         result.ValueLength = entry.Length;

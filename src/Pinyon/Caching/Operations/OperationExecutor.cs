@@ -90,7 +90,6 @@ internal sealed class OperationExecutor(
         // 1. As a fallback node, ping the owner to see whether it is really down. Receive a large value into the store
         //    now, because the later steps delay other operations, and so must not wait for a slow sender.
         if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
-        if (request.IsFromPreviousRelease) UntrackedLoads.Limit(request, group.Options);
         using ReceivedValue? received = request.Items is [{ Stream: not null }]
             ? await valueReceiver.ReceiveAsync(request, cancellationToken)
             : null;

@@ -166,7 +166,6 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
         FlightWaiter CreateWaiter(PeerItem item) => new(item.Key, item.ReadOptions is { IsPrivate: true }, isServed)
         {
-            CanAskAgain = !request.IsFromPreviousRelease,
             PresentedTicket = item.ReadOptions?.LoadTicket ?? 0,
         };
     }
@@ -222,8 +221,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             return moved;
         }
 
-        // The near cache of the previous release would store an empty value instead of a streamed one.
-        bool canCopy = item.IsForL1 || (entry.Type is EntryType.String && !request.IsFromPreviousRelease);
+        bool canCopy = item.IsForL1 || entry.Type is EntryType.String;
         return ToResult(caller, request, item, entry, opened, isGranted && canCopy);
     }
 

@@ -24,9 +24,6 @@ internal sealed class ReplicaDisplacer
     //
     // Clients' writes never displace replicas. They fail instead, which loses nothing.
 
-    /// <summary>The version of the peer protocol from which an owner withdraws its replicas on request.</summary>
-    private const int ProtocolVersion = 4;
-
     private SlotSet _gaps = SlotSet.Empty;
     private volatile Shortage _shortage;
     private volatile int _replicaCount;
@@ -109,8 +106,6 @@ internal sealed class ReplicaDisplacer
     private static bool HasReplicas(ClusterView view, int replicaCount)
     {
         SlotSet own = view.States.Served | view.States.Importing;
-        return view.States.Peers
-            .Where(peer => peer.IsUp && view.FindLink(peer.Member.Name)?.Understands(ProtocolVersion) is true)
-            .Any(peer => !(peer.Incoming[replicaCount] - own).IsEmpty);
+        return view.States.Peers.Any(peer => peer.IsUp && !(peer.Incoming[replicaCount] - own).IsEmpty);
     }
 }

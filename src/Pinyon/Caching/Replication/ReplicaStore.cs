@@ -327,7 +327,7 @@ internal sealed class ReplicaStore(
     }
 
     // Returns true if the stored entry may be replicated. A cleared entry may not, and neither may one of another
-    // origin, which a member of protocol 3 would receive without its stamp, and serve.
+    // origin.
     private bool IsReplicable(in ReplicaWrite write, in EntryInfo info, byte[] stored)
     {
         EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;

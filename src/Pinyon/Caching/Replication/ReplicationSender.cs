@@ -226,7 +226,7 @@ internal sealed class ReplicationSender(
     private ValueTask<PeerReply> SendItemsAsync(
         MemberLink link, PeerItem[] items, Deadline? writerDeadline, CancellationToken cancellationToken)
     {
-        if (link.Understands(PeerEntryState.DroppedProtocolVersion)) entries.MarkDropped(items);
+        entries.MarkDropped(items);
         TimeSpan timeout = writerDeadline?.Remaining ?? BackgroundTimeout;
         return CallAsync(link, PeerOperation.Replicate, items, timeout, cancellationToken);
     }

@@ -22,7 +22,7 @@ internal struct FrameResult
     /// <summary>The length of the value, of a procedure's result, or of its error message in UTF-8.</summary>
     public int ValueLength;
 
-    /// <summary>The length of the content type and, since protocol 4, of the ETag version that may follow it.</summary>
+    /// <summary>The length of the content type and of the ETag version that may follow it.</summary>
     public byte ContentTypeLength;
 
     /// <summary>The status, which is <see cref="PeerStatus.NotSent"/> if the item gets another reply.</summary>

@@ -194,7 +194,7 @@ internal enum PeerStatus : byte
 
     /// <summary>
     /// The key's load has started, and outlasts the request or leaves too little time to send a large value. The result
-    /// has a <see cref="RunningLoad"/>, with which the sender asks again. A sender of protocol 3 never gets it.
+    /// has a <see cref="RunningLoad"/>, with which the sender asks again.
     /// </summary>
     LoadRunning,
 }

@@ -55,9 +55,6 @@ internal sealed record PeerEntryMetadata(long Length, long TimeToIdle = 0) : Pee
 /// <param name="LeaseHolders">The names of the members that have the key in their near caches.</param>
 internal sealed record KeyUsage(bool IsHot, IReadOnlyList<string> LeaseHolders) : PeerDetail
 {
-    /// <summary>The protocol version that has added the miss causes after <c>Invalidated</c>.</summary>
-    public const int OutageCausesProtocolVersion = 4;
-
     /// <summary>The length of a present key's value, in bytes.</summary>
     public uint Length { get; init; }
 

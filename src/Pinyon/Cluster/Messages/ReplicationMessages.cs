@@ -10,9 +10,6 @@ namespace Pinyon.Messages;
 /// <param name="Version">The version that the owner assigned to the entry.</param>
 internal sealed record PeerEntryState(ulong Version) : PeerDetail
 {
-    /// <summary>The protocol version that has added <see cref="IsDropped"/>.</summary>
-    public const int DroppedProtocolVersion = 4;
-
     /// <summary>
     /// Whether the entry has been deleted. The replica then stores a tombstone (a record of the removal) for the
     /// duration of <see cref="PeerItem.TimeToLive"/>, or no tombstone if that is zero.
@@ -55,7 +52,7 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     /// <summary>The <see cref="LoadResult.Validator"/> of a loaded entry, or null.</summary>
     public string? Validator { get; init; }
 
-    /// <summary>What protocol 4 has added to the state of a loaded entry.</summary>
+    /// <summary>The origin and the freshness of a loaded entry.</summary>
     public PeerLoadState Load { get; init; }
 
     /// <summary>
@@ -76,7 +73,7 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     public override long Bytes => (Chain?.Bytes ?? 0) + (Validator?.Length ?? 0);
 }
 
-/// <summary>The part of a <see cref="PeerEntryState"/> that members of protocol 3 do not receive.</summary>
+/// <summary>The part of a <see cref="PeerEntryState"/> that only a loaded entry has.</summary>
 /// <param name="OriginStamp">The <see cref="GroupOptions.OriginStamp"/> of the entry's loader, or zero.</param>
 /// <param name="ETagVersion">See <see cref="PeerResult.ETagVersion"/>.</param>
 /// <param name="StaleWhileRevalidate">The milliseconds that remain of the stale-while-revalidate period.</param>

@@ -96,8 +96,6 @@ internal sealed class PeerRequestHandler(
             ? await ExecuteAsync(group, request, readLease, cancellationToken)
             : await HandleControlMessageAsync(group, view, request, client, cancellationToken);
 
-        if (request.Operation is PeerOperation.Explain) HideUnknownMissCauses(results, view, request, client);
-
         // Let the invalidations of a write reach the sender's tracking clients before the write's reply does.
         if (KeyEvents.Grantor.IsActive && AppliesClientWrites(request.Operation))
         {
@@ -115,23 +113,6 @@ internal sealed class PeerRequestHandler(
         {
             Reservation = share,
         };
-    }
-
-    // A node of the previous release would reject the whole reply.
-    private static void HideUnknownMissCauses(
-        Span<PeerResult> results, ClusterView view, PeerRequest request, ClientNodeLink? client)
-    {
-        const int Version = KeyUsage.OutageCausesProtocolVersion;
-        if ((client?.Peer.Understands(Version) ?? view.FindLink(request.Header.Sender)?.Understands(Version)) is true)
-        {
-            return;
-        }
-
-        for (int i = 0; i < results.Length; i++)
-        {
-            if (results[i].Detail is not KeyUsage { MissCause: > MissCause.Invalidated } usage) continue;
-            results[i] = results[i] with { Detail = usage with { MissCause = MissCause.NoRecord } };
-        }
     }
 
     // An item that continues its wait for a load has been counted.

@@ -131,7 +131,7 @@ internal sealed record MemberReport
     /// <summary>The members that have failed recently or are still awaited, and are no longer listed.</summary>
     public IReadOnlyList<string>? LostMembers { get; init; }
 
-    /// <summary>The last address of each of the <see cref="LostMembers"/>. Protocol 3 does not report it.</summary>
+    /// <summary>The last address of each of the <see cref="LostMembers"/>.</summary>
     public IReadOnlyDictionary<string, string>? LostAddresses { get; init; }
 
     /// <summary>The number of members that a member counts while it waits for silent ones, or else null.</summary>
