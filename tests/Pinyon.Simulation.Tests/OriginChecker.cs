@@ -31,7 +31,9 @@ internal sealed class OriginChecker(World world, HistoryRecorder history)
         }
     }
 
-    /// <summary>Throws if a stale answer had been replaced or removed before its get began.</summary>
+    /// <summary>
+    /// Throws if a stale answer had been replaced or removed before its get began, or purged without a failed reload.
+    /// </summary>
     /// <remarks>Call it only for a world without failures, which would excuse old values.</remarks>
     public void CheckStaleAnswers() => history.Visit((key, operations) =>
     {
@@ -42,9 +44,13 @@ internal sealed class OriginChecker(World world, HistoryRecorder history)
             long writtenBy = source.Kind is OperationKind.Load ? source.Start.Order : source.Latest;
             Operation? later = operations.FirstOrDefault(each =>
                 each is { Kind: OperationKind.Set or OperationKind.Delete, Outcome: OperationOutcome.Acknowledged }
-                && !_purges.Contains(each.Start) && each.Start.Order > writtenBy && each.End.Order < get.Start.Order);
+                && each.Start.Order > writtenBy && each.End.Order < get.Start.Order && !IsExcusedPurge(each));
             if (later is null) continue;
             throw new HistoryException(key, "free of removed stale values", [source, later, get]);
+
+            bool IsExcusedPurge(Operation write) => _purges.Contains(write.Start) && operations.Any(load =>
+                load is { Kind: OperationKind.Load, Outcome: OperationOutcome.Failed }
+                && load.Start.Order > write.Start.Order && load.End.Order < get.End.Order);
         }
     });
 }

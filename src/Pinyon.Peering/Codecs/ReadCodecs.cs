@@ -16,6 +16,8 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
         None = 0,
         LoadOverdue = 1,
         LoadTicket = 2,
+        NeedsFreePermit = 4,
+        LendsPermit = 8,
     }
 
     public override PeerReadOptions? Read(ref MessageReader message)
@@ -30,6 +32,12 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
             IsPrivate = isPrivate,
             IsLoadOverdue = marks.HasFlag(Marks.LoadOverdue),
             LoadTicket = marks.HasFlag(Marks.LoadTicket) ? message.ReadUInt64() : 0,
+            Nesting = (marks & (Marks.NeedsFreePermit | Marks.LendsPermit)) switch
+            {
+                Marks.None => LoadNesting.None,
+                Marks.NeedsFreePermit => LoadNesting.NeedsFreePermit,
+                _ => LoadNesting.LendsPermit,
+            },
         };
     }
 
@@ -39,7 +47,9 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
         message.Write((uint)detail.MaxLength);
         message.Write(detail.IsPrivate);
         Marks marks = (detail.IsLoadOverdue ? Marks.LoadOverdue : Marks.None)
-            | (detail.LoadTicket == 0 ? Marks.None : Marks.LoadTicket);
+            | (detail.LoadTicket == 0 ? Marks.None : Marks.LoadTicket)
+            | (detail.Nesting is LoadNesting.NeedsFreePermit ? Marks.NeedsFreePermit : Marks.None)
+            | (detail.Nesting is LoadNesting.LendsPermit ? Marks.LendsPermit : Marks.None);
         message.Write((byte)marks);
         if (detail.LoadTicket != 0) message.Write(detail.LoadTicket);
     }

@@ -194,6 +194,10 @@ internal sealed record MessageKind(
         yield return new(PeerOperation.SetWithLoadLease, "g", header, [item with { Detail = load }]);
         yield return new(PeerOperation.Delete, "g", header, [item with { Detail = SoftPurge.Instance }]);
         yield return new(PeerOperation.Get, "g", header, [item with { ReadOptions = new(Start: ^1) }]);
+        var nested = new PeerReadOptions { Nesting = LoadNesting.NeedsFreePermit };
+        yield return new(PeerOperation.Load, "g", header, [item with { ReadOptions = nested }]);
+        nested = nested with { Nesting = LoadNesting.LendsPermit };
+        yield return new(PeerOperation.Load, "g", header, [item with { ReadOptions = nested }]);
 
         var frame = new ByteWriter();
         SharedFrame.Write("a"u8, "b"u8, timeToLive: 1, detail: null, startsBatch: true, frame);

@@ -165,9 +165,9 @@ public sealed class SlowLoadTests
     });
 
     [Fact]
-    public void A_queued_load_still_fails_at_the_request_timeout() => VirtualOrigin.Run(
+    public void With_the_default_load_timeout_a_queued_load_fails_at_the_request_timeout() => VirtualOrigin.Run(
         nodes: 1,
-        group => (group.LoadTimeout, group.MaxConcurrentLoads) = (LoadTimeout, 1),
+        group => group.MaxConcurrentLoads = 1,
         async origin =>
         {
             origin.Latency = _ => 8_000;

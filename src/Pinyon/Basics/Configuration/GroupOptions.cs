@@ -94,9 +94,14 @@ public sealed class GroupOptions
 
     /// <summary>
     /// The timeout of one loader call, for which callers wait unless they cancel. The default is 10 seconds, and the
-    /// maximum is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long.
+    /// maximum is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long. If you set
+    /// this option, a load may also be queued for this long, instead of for the request timeout.
     /// </summary>
-    public TimeSpan LoadTimeout { get; set; } = TimeSpan.FromSeconds(10);
+    public TimeSpan LoadTimeout
+    {
+        get => ExplicitLoadTimeout ?? TimeSpan.FromSeconds(10);
+        set => ExplicitLoadTimeout = value;
+    }
 
     /// <summary>
     /// The maximum number of concurrent loader calls on this node, from 1 to 10,000. The default is 256. Further loads
@@ -259,6 +264,9 @@ public sealed class GroupOptions
     /// The scheduler that runs loader calls, or null for dedicated threads. Simulations set it to stay deterministic.
     /// </summary>
     internal TaskScheduler? LoadScheduler { get; set; }
+
+    /// <summary>The <see cref="LoadTimeout"/> if the application has set it, or else null.</summary>
+    internal TimeSpan? ExplicitLoadTimeout { get; set; }
 
     /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
     internal string? OriginName { get; set; }

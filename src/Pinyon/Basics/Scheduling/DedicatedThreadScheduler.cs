@@ -71,6 +71,12 @@ internal sealed class DedicatedThreadScheduler(string threadName, int maxThreads
 
     public override int MaximumConcurrencyLevel => maxThreads;
 
+    /// <summary>Raises or lowers the maximum number of threads. Surplus threads exit at their idle timeout.</summary>
+    public void ChangeMaxThreads(int change)
+    {
+        lock (_lock) maxThreads += change;
+    }
+
     /// <summary>
     /// Makes every thread exit as soon as it is idle, because the owner is being disposed. Later tasks still run.
     /// </summary>
@@ -110,7 +116,7 @@ internal sealed class DedicatedThreadScheduler(string threadName, int maxThreads
     /// <returns>True if no thread is idle and the caller must start a new thread.</returns>
     private bool WakeThreadLocked()
     {
-        if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount == maxThreads)) return false;
+        if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount >= maxThreads)) return false;
         if (_lastWorker is not null
             && _quickStreak == QuickStreakLength
             && TimeProvider.System.GetTimestamp() - _lastDequeuedAt < MaxQuickTaskTicks)

@@ -109,6 +109,9 @@ public sealed record LoadResult
 
     internal string Message { get; private init; } = "";
 
+    /// <summary>What a typed loader has serialized, for a reader in this process that cannot use the bytes.</summary>
+    internal object? Original { get; init; }
+
     /// <summary>The exception that has caused a failure, or null.</summary>
     internal Exception? Error { get; init; }
 

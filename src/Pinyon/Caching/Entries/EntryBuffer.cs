@@ -130,6 +130,7 @@ internal ref struct EntryBuffer : IEntrySink
         if (!header.IsRefreshDue || prefix.ExpiresAt == 0 || header.ReadAt < prefix.ExpiresAt) return;
 
         header.State = EntryState.Stale;
+        header.IsPurged = prefix.IsPurged;
         long expiredFor = header.ReadAt - prefix.ExpiresAt;
         uint seconds = (uint)(1 + (expiredFor / TimeSpan.MillisecondsPerSecond));
         if (expiredFor < prefix.StaleWhileRevalidate)

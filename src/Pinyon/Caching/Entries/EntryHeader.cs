@@ -53,6 +53,9 @@ internal struct EntryHeader
     /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
     public bool IsProvisional;
 
+    /// <inheritdoc cref="EntryPrefix.IsPurged"/>
+    public bool IsPurged;
+
     /// <inheritdoc cref="InvalidationWatermarks.Expired"/>
     public bool IsExpired;
 

@@ -150,8 +150,15 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public void ApplyStaleIfError(ulong keyHash, ref EntryHeader entry)
     {
         if (entry.State is not EntryState.Stale) return;
-        if (MayServeStale(keyHash, entry.CacheStatus)) entry.State = EntryState.Found;
+        if (MayServeStale(keyHash, entry)) entry.State = EntryState.Found;
     }
+
+    /// <summary>
+    /// Returns whether an expired entry may stand in for a load that fails or is overdue. A purged one may only after a
+    /// load that began after the purge has failed or timed out.
+    /// </summary>
+    public bool IsFallback(ulong keyHash, in EntryHeader entry) =>
+        entry.CacheStatus.IsStale && (!entry.IsPurged || Origin?.HasLoadFailedSince(keyHash, entry.Version) is true);
 
     /// <summary>Returns whether an entry with a stamp was loaded from another origin than the group has now.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -270,8 +277,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         entry.CacheStatus = default;
     }
 
-    private bool MayServeStale(ulong keyHash, CacheStatus status) =>
-        status.Kind is CacheStatusKind.StaleWhileRevalidate || (status.IsStale && Origin?.IsFailing(keyHash) is true);
+    private bool MayServeStale(ulong keyHash, in EntryHeader entry) =>
+        entry.CacheStatus.Kind is CacheStatusKind.StaleWhileRevalidate
+        || (IsFallback(keyHash, entry) && Origin?.IsFailing(keyHash) is true);
 
     private ReadStatus ReadUnderLock(in KeySpan key, long now, ref EntryBuffer buffer)
     {

@@ -59,6 +59,13 @@ internal sealed class GroupDirectory
     public bool IsForClients(string group) =>
         GetDefinitions(group).Any(other => other.Sender.IsClient || other.Definition.IsForClients);
 
+    /// <summary>Returns the load timeout of a member that has a group's loader, or zero if no other has.</summary>
+    public TimeSpan GetLoadTimeout(string group) => GetDefinitions(group)
+        .Where(other => !other.Sender.IsClient && other.Definition.GetValue(GroupSettings.Loader) != 0)
+        .MaxBy(other => other.Sender.JoinedAt) is { } latest
+            ? GroupSettings.ToOptions(group, latest.Definition).LoadTimeout
+            : TimeSpan.Zero;
+
     /// <summary>Returns every other member's definition of a group, ordered by member name.</summary>
     public IEnumerable<AnnouncedGroup> GetDefinitions(string group) => _entries.Values
         .Where(entry => entry.Announcement.Groups.ContainsKey(group))

@@ -479,6 +479,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (LocalGroup group in All)
         {
             UpdateReplicaCountsLocked(group);
+            group.OwnersLoadTimeout = _directory.GetLoadTimeout(group.Name);
             if (TryMarkForClientsLocked(group)) PublishLocked(All);
         }
 

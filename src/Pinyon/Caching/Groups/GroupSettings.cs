@@ -116,7 +116,8 @@ internal static class GroupSettings
             + "10000."),
         Fixed(Duration.Bind(nameof(GroupOptions.LoadTimeout),
             group => group.LoadTimeout, (group, value) => group.LoadTimeout = value,
-            "The timeout of one load. Callers wait this long for a load that has started.")),
+            "The timeout of one load. Callers wait this long for a load that has started, and if you set this "
+            + "option, also for one that is queued.")),
         Fixed(Number.Bind(nameof(GroupOptions.JitterRatio),
             group => group.JitterRatio, (group, value) => group.JitterRatio = value,
             "The maximum fraction by which expiration times are randomly shortened: 0 to 0.1.")),
@@ -187,6 +188,8 @@ internal static class GroupSettings
             setting.Set(options, GetDefault(setting));
         }
 
+        // A definition does not say whether its member has set the timeout.
+        if (options.LoadTimeout == Defaults.LoadTimeout) options.ExplicitLoadTimeout = null;
         options.Unset = definition.Unset;
         return options;
     }

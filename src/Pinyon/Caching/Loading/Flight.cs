@@ -15,6 +15,7 @@ internal sealed class Flight(CacheKey key, ulong version)
     private readonly TaskCompletionSource<LoadOutcome?> _outcome = new();
 
     private LoaderInvocation? _call;
+    private bool _hasLoan;
 
     public CacheKey Key => key;
 
@@ -32,8 +33,15 @@ internal sealed class Flight(CacheKey key, ulong version)
     public LoaderInvocation? Call
     {
         get => Volatile.Read(ref _call);
-        set => Volatile.Write(ref _call, value);
+        set
+        {
+            Interlocked.Exchange(ref _call, value);
+            if (HasLoan) value?.BorrowPermit();
+        }
     }
+
+    /// <summary>Whether <see cref="BorrowPermit"/> has been called.</summary>
+    public bool HasLoan => Volatile.Read(ref _hasLoan);
 
     /// <summary>
     /// The number of callers that are waiting for this load. Guarded by the key's lock in <see cref="FlightTable"/>.
@@ -59,6 +67,13 @@ internal sealed class Flight(CacheKey key, ulong version)
 
     /// <summary>The outcome, or null if the origin has confirmed a cached value that is gone by now.</summary>
     public Task<LoadOutcome?> Completion => _outcome.Task;
+
+    /// <summary>Lets the load start with the permit of a loader that waits for it, now or when it has a call.</summary>
+    public void BorrowPermit()
+    {
+        Interlocked.Exchange(ref _hasLoan, true);
+        Call?.BorrowPermit();
+    }
 
     public void Complete(LoadOutcome? outcome) => _outcome.TrySetResult(outcome);
 }

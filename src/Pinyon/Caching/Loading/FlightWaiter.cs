@@ -1,3 +1,5 @@
+using Pinyon.Messages;
+
 namespace Pinyon.Loading;
 
 /// <summary>One caller's request for one key, which waits for loads until it gets an outcome that it may use.</summary>
@@ -13,6 +15,17 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
 
     /// <summary>Whether this node still serves the key to the caller.</summary>
     public bool IsServed => isServed(key);
+
+    /// <inheritdoc cref="PeerReadOptions.Nesting"/>
+    public LoadNesting Nesting { get; init; }
+
+    /// <summary>The monotonic time until which the caller's load may wait for a permit.</summary>
+    public TimeSpan QueueDeadline { get; set; }
+
+    /// <summary>
+    /// Whether the key has waited for earlier keys of its batch. Its load is then not overdue when the request ends.
+    /// </summary>
+    public bool HasBegunLate { get; set; }
 
     /// <summary>The ticket of the earlier wait that the caller wants to continue, or zero.</summary>
     public ulong PresentedTicket { get; init; }
@@ -33,6 +46,7 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
     public void Accept(LoadOutcome? outcome) => Outcome = Flight switch
     {
         _ when !_hasJoined => outcome,
+        _ when outcome is BusyLoad && Nesting is LoadNesting.LendsPermit => null,
         { IsPrivate: true } => LoadOutcome.NotShared,
         { IsInvalidated: true } when _mayFollowRemoval => null,
         _ => outcome,
@@ -42,6 +56,7 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
     public void Resume(FlightWaiter earlier)
     {
         Flight = earlier.Flight;
+        QueueDeadline = earlier.QueueDeadline;
         _hasJoined = earlier._hasJoined;
         _mayFollowRemoval = earlier._mayFollowRemoval;
         IsResuming = true;

@@ -20,6 +20,9 @@ internal sealed class LeasedLoadRunner(
     // The loads without a lease. Nobody joins a load of an earlier outage, which may precede an acknowledged write.
     private readonly ConcurrentDictionary<(CacheKey Key, long Outage), Task<LoadOutcome>> _disconnectedLoads = new();
 
+    // The next or current load of each key on this node. A loader that waits for the key's lease lends its permit to it.
+    private readonly ConcurrentDictionary<CacheKey, Flight> _flights = new();
+
     private TimeSpan LoadTimeout => router.LocalGroup.Options.LoadTimeout;
 
     public static ItemOutcome ToOutcome(LoadOutcome outcome) =>
@@ -34,7 +37,10 @@ internal sealed class LeasedLoadRunner(
     {
         Deadline deadline = lease.ReadThrough!.Deadline;
         var loadDeadline = new TaskCompletionSource<Deadline>();
+        var own = new Flight(lease.Key, version: 0);
+        PermitLender? lender = lease.ReadThrough.Lender;
         Task<ItemOutcome?> load = WaitOrLoadAsync(lease, StartLoadAsync, cancellationToken);
+        if (lender is not null) node.Tasks.Observe(LendAsync(lender, own, load));
         await load.CompletesWithinAsync(deadline.GetRemainingOf(LoadTimeout), node.TimeProvider, cancellationToken);
         if (loadDeadline.Task.IsCompleted)
         {
@@ -46,9 +52,10 @@ internal sealed class LeasedLoadRunner(
         Task<LoadOutcome> StartLoadAsync()
         {
             // The caller may have waited for another caller's private result, so its load gets a whole timeout.
-            Deadline own = lease.HasPreviousLoadFailed ? deadline : router.CreateDeadline();
-            loadDeadline.SetResult(Deadline.After(own.GetRemainingOf(LoadTimeout), node.TimeProvider));
-            return LoadAndStoreAsync(lease, own.WaitTimeout, LoadPurpose.Read);
+            Deadline next = lease.HasPreviousLoadFailed ? deadline : router.CreateDeadline();
+            loadDeadline.SetResult(Deadline.After(next.GetRemainingOf(LoadTimeout), node.TimeProvider));
+            LoadPurpose purpose = lender is null ? LoadPurpose.Read : LoadPurpose.NestedRead;
+            return LoadAndStoreAsync(lease, new LoaderRequest(own, next.WaitTimeout, purpose));
         }
     }
 
@@ -58,7 +65,8 @@ internal sealed class LeasedLoadRunner(
         try
         {
             if (!await leases.AcquireAsync(lease, static _ => new(false), node.Tasks.Stopping)) return;
-            await LoadAndStoreAsync(lease, router.CreateDeadline().Remaining, LoadPurpose.Refresh);
+            var flight = new Flight(lease.Key, version: 0);
+            await LoadAndStoreAsync(lease, new(flight, router.CreateDeadline().Remaining, LoadPurpose.Refresh));
         }
         catch (CacheException)
         {
@@ -67,6 +75,19 @@ internal sealed class LeasedLoadRunner(
         finally
         {
             lease.Batch?.Pause();
+        }
+    }
+
+    // Lends a permit to whichever caller on this node gets the key's lease.
+    private async Task LendAsync(PermitLender lender, Flight own, Task until)
+    {
+        await lender.LendAsync(Borrow, until);
+        if (own.Call is null) _flights.TryRemove(new(own.Key, own));
+
+        void Borrow()
+        {
+            own.BorrowPermit();
+            _flights.GetOrAdd(own.Key, own).BorrowPermit();
         }
     }
 
@@ -135,9 +156,9 @@ internal sealed class LeasedLoadRunner(
     }
 
     // Runs the loader, renews the lease meanwhile, and delivers the result to the owner.
-    private async Task<LoadOutcome> LoadAndStoreAsync(LoadLeaseHandle lease, TimeSpan timeout, LoadPurpose purpose)
+    private async Task<LoadOutcome> LoadAndStoreAsync(LoadLeaseHandle lease, LoaderRequest request)
     {
-        Task<LoadResult> load = InvokeAsync(new LoaderRequest(lease.Key, timeout, purpose), lease.Batch);
+        Task<LoadResult> load = InvokeAsync(request, lease.Batch);
         LoadResult result = await leases.RenewUntilCompletedAsync(
             lease, load, onSuperseded: null, CancellationToken.None);
         if (!result.SupersedesEntry)
@@ -159,10 +180,26 @@ internal sealed class LeasedLoadRunner(
     private async ValueTask<LoadResult[]> InvokeManyAsync(LoaderRequest[] requests, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        CacheKey[] keys = Array.ConvertAll(requests, static request => request.Key);
+        Flight[] flights = Array.ConvertAll(requests, request => Register(request.Flight));
         TimeSpan timeout = requests.Max(static request => request.Timeout);
-        return await router.LocalGroup.Loader!.InvokeAsync(keys, timeout, requests[0].Purpose);
+        try
+        {
+            return await router.LocalGroup.Loader!.InvokeAsync(
+                flights, timeout, requests[0].Purpose, CancellationToken.None);
+        }
+        finally
+        {
+            foreach (Flight flight in flights) _flights.TryRemove(new(flight.Key, flight));
+        }
     }
 
-    private sealed record LoaderRequest(CacheKey Key, TimeSpan Timeout, LoadPurpose Purpose);
+    // Makes a load the one that waiting loaders find, and gives it the permit that one of them has lent already.
+    private Flight Register(Flight flight)
+    {
+        if (_flights.GetOrAdd(flight.Key, flight) is not { Call: null } awaited || awaited == flight) return flight;
+        if (_flights.TryUpdate(flight.Key, flight, awaited) && awaited.HasLoan) flight.BorrowPermit();
+        return flight;
+    }
+
+    private sealed record LoaderRequest(Flight Flight, TimeSpan Timeout, LoadPurpose Purpose);
 }

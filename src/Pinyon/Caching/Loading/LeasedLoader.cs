@@ -48,16 +48,24 @@ internal sealed class LeasedLoader(
 
         int[][] chunks = [.. indexes.Where(i => IsMissing(call.Outcomes[i])).Chunk(KeysPerCall)];
         int started = -1;
-        return Task.WhenAll(chunks.Take(MaxConcurrentKeys / KeysPerCall).Select(_ => LoadNextChunksAsync()));
+        int concurrentChunks = Math.Min(MaxConcurrentKeys / KeysPerCall, Group.Options.MaxConcurrentLoads);
+        return Task.WhenAll(chunks.Take(concurrentChunks).Select(_ => LoadNextChunksAsync(call)));
 
-        async Task LoadNextChunksAsync()
+        async Task LoadNextChunksAsync(RoutedRequest part)
         {
             while (Interlocked.Increment(ref started) is var next && next < chunks.Length)
             {
-                await LoadAsync(call, chunks[next], cancellationToken);
+                await LoadAsync(part, chunks[next], cancellationToken);
+
+                // A batch may take any time while the origin answers. The copy shares the outcomes.
+                bool isAnswered = !Array.TrueForAll(chunks[next], index => HasTimedOut(call.Outcomes[index]));
+                if (isAnswered) part = call with { Deadline = router.CreateDeadline() };
             }
         }
     }
+
+    private static bool HasTimedOut(in ItemOutcome outcome) =>
+        outcome.Error is { Failure: CacheFailure.TimedOut or CacheFailure.Busy or CacheFailure.OwnerUnreachable };
 
     private static bool IsMissing(in ItemOutcome outcome) =>
         outcome.Result is { IsNotLoaded: true, Status: PeerStatus.NotFound };
@@ -81,7 +89,13 @@ internal sealed class LeasedLoader(
             // 2. Take the stale values of the keys whose loads fail or are overdue.
             await UseStaleValuesAsync(call, loads, cancellationToken);
 
-            // 3. Wait for the remaining loads.
+            // 3. Wait for the remaining loads. A purged value is served only after its load has failed.
+            if (!loads.Values.All(static load => load.IsCompleted))
+            {
+                await Task.WhenAll(loads.Values);
+                await UseStaleValuesAsync(call, loads, cancellationToken);
+            }
+
             List<int> cached = [];
             foreach ((int index, Task<ItemOutcome?> load) in loads)
             {

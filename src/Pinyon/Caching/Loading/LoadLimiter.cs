@@ -18,6 +18,9 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     //
     // The distinction between the two kinds of queue is from Nichols and Jacobson, "Controlling Queue Delay" (2012).
 
+    /// <summary>The most loads that run with borrowed permits, which ends a loader's endless recursion.</summary>
+    public const int MaxBorrowedPermits = 4_096;
+
     /// <summary>The factor by which a load may exceed the 90th percentile and still finish in time.</summary>
     private const double SafetyFactor = 1.25;
 
@@ -47,11 +50,18 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     private readonly LinkedList<LoadPermitRequest> _backgroundQueue = [];
     private readonly LoadDurationWindow _durations = new();
     private int _running;
+    private int _borrowed;
     private double _lossRatio;
     private TimeSpan _overloadEndsAt;
 
     /// <summary>The number of queued loads for which no caller waits. It is read without the lock.</summary>
     public int BackgroundQueueLength => _backgroundQueue.Count;
+
+    /// <summary>The number of queued loads that have a deadline. It is read without the lock.</summary>
+    public int QueueLength => _queue.Count;
+
+    /// <summary>Whether a load would start at once. It is read without the lock.</summary>
+    public bool HasFreePermit => Volatile.Read(ref _running) < limit;
 
     /// <summary>Whether callers request more loads than the origin completes.</summary>
     public bool IsOverloaded => time.PreciseNow < _overloadEndsAt;
@@ -64,8 +74,25 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
         {
             request.RequestedAt = time.PreciseNow;
             if (_running < limit) GrantLocked(request, callbacks);
+            else if (MayBorrowLocked(request)) BorrowLocked(request, callbacks);
             else if (request.Deadline is null) _backgroundQueue.AddLast(request.Node);
             else EnqueueLocked(request, callbacks);
+        }
+
+        foreach (Action callback in callbacks) callback();
+    }
+
+    /// <summary>
+    /// Lets a load start with the permit of a loader that waits for it: at once if it is queued, or else when it is
+    /// requested. See <see cref="PermitLender"/>.
+    /// </summary>
+    public void Borrow(LoadPermitRequest request)
+    {
+        List<Action> callbacks = [];
+        using (_lock.Enter())
+        {
+            request.HasLoan = true;
+            if (request.Node.List is not null && MayBorrowLocked(request)) BorrowLocked(request, callbacks);
         }
 
         foreach (Action callback in callbacks) callback();
@@ -100,6 +127,12 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
         List<Action> callbacks = [];
         using (_lock.Enter())
         {
+            if (request.IsBorrowed)
+            {
+                _borrowed--;
+                return;
+            }
+
             _running--;
             _durations.Add(time.PreciseNow - request.GrantedAt);
             RejectLateLoadsLocked(callbacks);
@@ -121,6 +154,17 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
         request.GrantedAt = time.PreciseNow;
         _running++;
         _lossRatio -= _lossRatio * LossWeight;
+        callbacks.Add(request.OnGranted);
+    }
+
+    private bool MayBorrowLocked(LoadPermitRequest request) => request.HasLoan && _borrowed < MaxBorrowedPermits;
+
+    private void BorrowLocked(LoadPermitRequest request, List<Action> callbacks)
+    {
+        request.Node.List?.Remove(request.Node);
+        request.GrantedAt = time.PreciseNow;
+        request.IsBorrowed = true;
+        _borrowed++;
         callbacks.Add(request.OnGranted);
     }
 
@@ -185,6 +229,12 @@ internal sealed class LoadPermitRequest
 
     /// <summary>The monotonic time at which the last caller stops waiting, or null for a background load.</summary>
     public TimeSpan? Deadline { get; set; }
+
+    /// <summary>Whether a loader that waits for this load has offered its permit.</summary>
+    public bool HasLoan { get; set; }
+
+    /// <summary>Whether the load has started with another loader's permit.</summary>
+    public bool IsBorrowed { get; set; }
 
     /// <summary>The monotonic time at which the permit was requested.</summary>
     public TimeSpan RequestedAt { get; set; }

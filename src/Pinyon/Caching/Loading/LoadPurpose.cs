@@ -1,10 +1,13 @@
 namespace Pinyon.Loading;
 
-/// <summary>The reason why a node calls its loader for keys that another member owns.</summary>
+/// <summary>The reason why a node calls its loader.</summary>
 internal enum LoadPurpose
 {
     /// <summary>A caller is waiting for the result.</summary>
     Read,
+
+    /// <summary>A loader of the same group is waiting for the result, and will lend its permit.</summary>
+    NestedRead,
 
     /// <summary>A cached value is reloaded in the background.</summary>
     Refresh,

@@ -44,7 +44,7 @@ internal sealed class LoadResultStore(
         var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
         reader.Read(key, ref buffer, out EntryHeader entry);
         if (entry.State is EntryState.Found) return ToOutcome(key, entry, buffer);
-        if (!entry.CacheStatus.IsStale) return null;
+        if (!reader.IsFallback(key.Hash, entry)) return null;
         CacheStatus status = entry.CacheStatus with { Kind = CacheStatusKind.StaleAfterLoad };
         return ToOutcome(key, entry, buffer) is { } stale ? stale with { CacheStatus = status } : null;
     }

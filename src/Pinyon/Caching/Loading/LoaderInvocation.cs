@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace Pinyon.Loading;
 
 /// <summary>
@@ -22,7 +24,10 @@ internal sealed class LoaderInvocation
     private readonly LoaderInvoker _loader;
     private readonly LoadLimiter _limiter;
     private readonly TimeProvider _time;
-    private readonly bool _isRefresh;
+    private readonly LoadPurpose _purpose;
+    private readonly PermitLender _lender;
+    // The trace of the request that needs the load. A queued call starts on behalf of an unrelated request.
+    private readonly Activity? _trace = Activity.Current;
     private readonly Action<LoaderInvocation, LoadResult[]> _onCompleted;
     private readonly LoadPermitRequest _permit;
     // Cancels the token that is passed to the loader. Null while this loader call is still queued.
@@ -44,7 +49,8 @@ internal sealed class LoaderInvocation
     /// <param name="limiter">Limits the number of concurrent loader calls.</param>
     /// <param name="time">The time source for the load timeout.</param>
     /// <param name="flights">The loads in progress, one per key, that wait for this call.</param>
-    /// <param name="deadline">The monotonic time until which the caller waits, or null for a refresh.</param>
+    /// <param name="purpose">The reason for the call.</param>
+    /// <param name="deadline">The <see cref="LoadPermitRequest.Deadline"/>.</param>
     /// <param name="onCompleted">
     /// The completion callback, invoked once with one result per key, in the same order.
     /// </param>
@@ -53,6 +59,7 @@ internal sealed class LoaderInvocation
         LoadLimiter limiter,
         TimeProvider time,
         IReadOnlyList<Flight> flights,
+        LoadPurpose purpose,
         TimeSpan? deadline,
         Action<LoaderInvocation, LoadResult[]> onCompleted)
     {
@@ -61,7 +68,8 @@ internal sealed class LoaderInvocation
         _time = time;
         _onCompleted = onCompleted;
         _permit = new LoadPermitRequest { Deadline = deadline, OnGranted = Run, OnRejected = Reject };
-        _isRefresh = deadline is null;
+        _purpose = purpose;
+        _lender = new PermitLender(limiter);
         _awaitedFlights = flights.Count;
         Flights = flights;
         foreach (Flight flight in Flights) flight.Call = this;
@@ -88,6 +96,9 @@ internal sealed class LoaderInvocation
         if (!HasStarted) _limiter.ExtendDeadline(_permit, deadline);
     }
 
+    /// <inheritdoc cref="LoadLimiter.Borrow"/>
+    public void BorrowPermit() => _limiter.Borrow(_permit);
+
     /// <summary>
     /// Records that no caller is waiting any more for one of the keys of this loader call. When that is true of all its
     /// keys, a call that is still queued completes as busy.
@@ -109,6 +120,7 @@ internal sealed class LoaderInvocation
     {
         var cancellation = new CancellationTokenSource();
         _cancellation = cancellation;
+        if (_permit.IsBorrowed) _loader.ChangeCapacity(1);
         // Set _hasStarted before reading _isCompleted. Complete sets and reads them in the opposite order, so if the
         // two methods race, either this method skips the loader or Complete cancels it.
         Interlocked.Exchange(ref _hasStarted, 1);
@@ -123,7 +135,7 @@ internal sealed class LoaderInvocation
             _timeoutTimer = _time.CreateTimer(
                 static call => ((LoaderInvocation)call!).Abort(), this, _loader.Timeout, Timeout.InfiniteTimeSpan);
             ContinueSynchronously(
-                _loader.StartAsync(Flights, _isRefresh, cancellation.Token),
+                _loader.StartAsync(Flights, _purpose, _trace, _lender, cancellation.Token),
                 static (begin, call) => ((LoaderInvocation)call!).OnThreadReleased(begin.Result));
         }
         catch (Exception exception)
@@ -153,6 +165,7 @@ internal sealed class LoaderInvocation
         if (Interlocked.Exchange(ref _isCompleted, 1) != 0) return;
 
         _timeoutTimer?.Dispose();
+        _lender.End();
         if (HasStarted && results is null) _loader.Cancel(_cancellation!);
         try
         {
@@ -166,7 +179,10 @@ internal sealed class LoaderInvocation
 
     private void ReleasePermitReference()
     {
-        if (Interlocked.Decrement(ref _permitReferences) == 0) _limiter.Release(_permit);
+        if (Interlocked.Decrement(ref _permitReferences) != 0) return;
+
+        if (_permit.IsBorrowed) _loader.ChangeCapacity(-1);
+        _limiter.Release(_permit);
     }
 
     private void ContinueSynchronously<T>(Task<T> task, Action<Task<T>, object?> next) =>

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Pinyon.Diagnostics;
 using Pinyon.Values;
 
@@ -10,38 +11,46 @@ namespace Pinyon.Loading;
 internal sealed class LoaderInvoker(
     GroupOptions options, RequestLog log, LoadFailureLog failures, BackgroundTasks tasks)
 {
+    /// <summary>Each load can need two threads: one for the loader, and one for its cancellation.</summary>
+    private const int ThreadsPerLoad = 2;
+
     private readonly LoadContext _loadContext = new(options.ShortName, isRefresh: false);
     private readonly LoadContext _refreshContext = new(options.ShortName, isRefresh: true);
 
     /// <summary>The scheduler on which the loader, its continuations and its cancellation callbacks run.</summary>
-    /// <remarks>Each load can need two threads: one for the loader, and one for its cancellation.</remarks>
-    public TaskScheduler Scheduler { get; } =
-        options.LoadScheduler ?? new DedicatedThreadScheduler("Pinyon loads", 2 * options.MaxConcurrentLoads);
-
-    /// <summary>Whether the group has a batch loader, which can load several keys in one call.</summary>
-    public bool SupportsBatches => options.BatchLoader is not null;
+    public TaskScheduler Scheduler { get; } = options.LoadScheduler
+        ?? new DedicatedThreadScheduler("Pinyon loads", ThreadsPerLoad * options.MaxConcurrentLoads);
 
     public TimeSpan Timeout => options.LoadTimeout;
 
     /// <summary>The owner of the tasks that complete a load.</summary>
     public BackgroundTasks Tasks => tasks;
 
+    /// <summary>Adds or removes the threads for a number of loads that run beyond the limit.</summary>
+    public void ChangeCapacity(int loads) =>
+        (Scheduler as DedicatedThreadScheduler)?.ChangeMaxThreads(ThreadsPerLoad * loads);
+
     /// <summary>
-    /// Starts the loader for the keys of <paramref name="flights"/> on a loader thread. Never throws.
+    /// Starts the loader for the keys of <paramref name="flights"/> on a loader thread, in a context that has only
+    /// <paramref name="trace"/> and <paramref name="lender"/>. Never throws.
     /// </summary>
     /// <returns>
     /// An outer task that completes when the loader no longer occupies that thread, because it has returned or is
     /// awaiting. The inner task provides one result per key, in the same order.
     /// </returns>
     public Task<Task<LoadResult[]>> StartAsync(
-        IReadOnlyList<Flight> flights, bool isRefresh, CancellationToken cancellationToken)
+        IReadOnlyList<Flight> flights,
+        LoadPurpose purpose,
+        Activity? trace,
+        PermitLender lender,
+        CancellationToken cancellationToken)
     {
-        LoadContext context = isRefresh ? _refreshContext : _loadContext;
+        LoadContext context = purpose is LoadPurpose.Refresh ? _refreshContext : _loadContext;
         if (flights is [{ Validator: { } validator }]) context = context with { Validator = validator };
         try
         {
             return Task.Factory.StartNew(
-                () => InvokeAsync(flights, context, cancellationToken),
+                () => InvokeAsync(flights, context, trace, lender, cancellationToken),
                 CancellationToken.None,
                 TaskCreationOptions.DenyChildAttach | TaskCreationOptions.LongRunning,
                 Scheduler);
@@ -74,8 +83,14 @@ internal sealed class LoaderInvoker(
         Scheduler));
 
     private async Task<LoadResult[]> InvokeAsync(
-        IReadOnlyList<Flight> flights, LoadContext context, CancellationToken cancellationToken)
+        IReadOnlyList<Flight> flights,
+        LoadContext context,
+        Activity? trace,
+        PermitLender lender,
+        CancellationToken cancellationToken)
     {
+        using Activity? ownTrace = LoaderContext.Enter(trace);
+        lender.Enter();
         LoadResult[] results;
         try
         {
@@ -86,7 +101,7 @@ internal sealed class LoaderInvoker(
                 foreach (Flight flight in flights) log.LogLoad(options.Name, flight.Key.Bytes.Span);
             }
 
-            results = options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches)
+            results = options.Loader is { } loader && flights.Count == 1
                 ? [Validate(await loader(flights[0].Key, context, cancellationToken), context)]
                 : ValidateBatch(
                     flights,

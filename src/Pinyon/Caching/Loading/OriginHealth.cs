@@ -59,6 +59,12 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
         }
     }
 
+    /// <summary>Returns whether a load that began after an entry got its version has failed or timed out.</summary>
+    public bool HasLoadFailedSince(ulong key, ulong version)
+    {
+        using (_lock.Enter()) return _failingKeys.GetValueOrDefault(key).FailedVersion > version;
+    }
+
     /// <summary>Returns the time after which a load is overdue for a caller that has a stale value.</summary>
     public TimeSpan GetStaleTimeout(TimeSpan timeout)
     {
@@ -80,13 +86,17 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     /// <param name="key">The hash of the key.</param>
     /// <param name="isSlow">Whether the load hangs, or has failed only after a long time.</param>
     /// <param name="isAwaited">Whether the load is overdue, but its caller goes on waiting for it.</param>
-    public void RecordFailure(ulong key, bool isSlow, bool isAwaited = false)
+    /// <param name="failedVersion">The version of the load if it has ended, or 0 if it is only overdue.</param>
+    public void RecordFailure(ulong key, bool isSlow, bool isAwaited = false, ulong failedVersion = 0)
     {
         using (_lock.Enter())
         {
             TimeSpan now = time.PreciseNow;
             Backoff? previous = FindLocked(key);
-            var backoff = new Backoff(previous?.Since ?? now, now, isAwaited && previous is not { IsAwaited: false });
+            var backoff = new Backoff(previous?.Since ?? now, now, isAwaited && previous is not { IsAwaited: false })
+            {
+                FailedVersion = Math.Max(failedVersion, _failingKeys.GetValueOrDefault(key).FailedVersion),
+            };
             if (_failingKeys.Count == MaxFailingKeys && !_failingKeys.ContainsKey(key))
             {
                 _sharedBackoff = backoff;
@@ -139,6 +149,9 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Backoff(TimeSpan Since, TimeSpan LastFailure, bool IsAwaited)
     {
+        /// <summary>The highest version of the key's loads that have ended with a failure.</summary>
+        public ulong FailedVersion { get; init; }
+
         public TimeSpan RetryAt => LastFailure
             + TimeSpan.FromTicks(Math.Clamp((LastFailure - Since).Ticks, MinRetryDelay.Ticks, MaxRetryDelay.Ticks));
     }

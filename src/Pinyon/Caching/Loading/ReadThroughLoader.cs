@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -52,37 +51,29 @@ internal sealed class ReadThroughLoader(
     /// </summary>
     public const int MaxQueuedRefreshes = 1_024;
 
+    /// <summary>
+    /// The length of the queue beyond which a load waits for no longer than its request, whatever the load timeout is.
+    /// </summary>
+    private const int MaxLongQueueLength = 4_096;
+
     private const int MaxPrivateKeys = 256;
 
-    /// <summary>
-    /// The part of a wait that remains when a caller is told that its load is running. The answer must reach the caller
-    /// before its deadline even if a node is busy.
-    /// </summary>
-    private const double AnswerShare = 0.2;
-
-    /// <summary>
-    /// The part of a wait that must remain for sending a large value. With less, the caller is told to ask again, which
-    /// gives the transfer a whole request timeout.
-    /// </summary>
-    private const double TransferShare = 0.7;
-
     private readonly SuspendedWaiterTable _suspended = new(time);
-    private readonly LoaderInvoker _loader = new(options, log, failures, tasks);
-    private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads, clock);
-    private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
-    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly LoaderRunner _runner = new(options, new LoaderInvoker(options, log, failures, tasks), clock, time);
 
     // The hashes of keys whose last result was private, indexed by hash. Their callers do not first wait for a shared
     // load, which would double their latency. A collision only costs that wait.
     private readonly ulong[] _privateKeys = new ulong[MaxPrivateKeys];
-    private int _isStopped;
     private int _callerCount;
 
     /// <summary>Whether any call of <see cref="LoadAsync"/> is still waiting for its loads.</summary>
     public bool HasCallers => Volatile.Read(ref _callerCount) > 0;
 
     /// <inheritdoc cref="LoaderInvoker.Scheduler"/>
-    public TaskScheduler Scheduler => _loader.Scheduler;
+    public TaskScheduler Scheduler => _runner.Scheduler;
+
+    /// <summary>The lender of this group's loader that runs the calling code, or null outside such a loader.</summary>
+    public PermitLender? CurrentLender => PermitLender.Find(Limiter);
 
     /// <summary>A health message if the origin is failing or overloaded, or null.</summary>
     public string? Problem
@@ -97,34 +88,28 @@ internal sealed class ReadThroughLoader(
                     + "or return stale values.";
             }
 
-            return _limiter.IsOverloaded ? $"{subject} is overloaded, so some reads fail as busy." : null;
+            return Limiter.IsOverloaded ? $"{subject} is overloaded, so some reads fail as busy." : null;
         }
     }
+
+    private LoadLimiter Limiter => _runner.Limiter;
 
     /// <summary>
     /// Gives each waiter its outcome: from the store if the key has been cached meanwhile, otherwise from a new or
     /// shared load. Waits for at most <paramref name="timeout"/>. The outcome stays null if the key needs another load,
-    /// but is no longer served here. A waiter whose load is still running may get a ticket.
+    /// but is no longer served here. A waiter whose load is still to come may get a ticket.
     /// </summary>
     /// <exception cref="OperationCanceledException">
     /// The caller cancelled its wait. The load continues if it has started or has other callers.
     /// </exception>
     public async ValueTask LoadAsync(FlightWaiter[] waiters, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        foreach (FlightWaiter waiter in waiters)
-        {
-            // Another member may have issued the same ticket for another key.
-            if (_suspended.Take(waiter.PresentedTicket) is { } earlier && earlier.Key == waiter.Key)
-            {
-                waiter.Resume(earlier);
-            }
-        }
-
-        counters.Loads.Add(waiters.Count(static waiter => !waiter.IsResuming));
+        var wait = new LoadWait(clock.PreciseNow, timeout, cancellationToken);
         Interlocked.Increment(ref _callerCount);
         try
         {
-            await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
+            bool isOneCall = options.BatchLoader is not null || waiters.Length == 1;
+            await (isOneCall ? BeginAsync(waiters, wait.Start, wait) : FeedAsync(waiters, wait));
             counters.StaleAnswers.Add(
                 waiters.Count(static waiter => waiter.Outcome is FoundLoad { CacheStatus.IsStale: true }));
         }
@@ -140,7 +125,7 @@ internal sealed class ReadThroughLoader(
     /// </summary>
     public void Refresh(in CacheKey key)
     {
-        if (_limiter.BackgroundQueueLength >= MaxQueuedRefreshes || !origin.AllowsReload(key.Hash)) return;
+        if (Limiter.BackgroundQueueLength >= MaxQueuedRefreshes || !origin.AllowsReload(key.Hash)) return;
         Flight flight;
         using (flights.GetLock(key).Enter())
         {
@@ -153,58 +138,116 @@ internal sealed class ReadThroughLoader(
             flights.AddLocked(flight);
         }
 
-        Start([flight], deadline: null);
+        Start([flight], LoadPurpose.Refresh, deadline: null);
     }
 
     /// <summary>
     /// Calls the loader once for keys that other members own, and returns the results without storing them. The call
-    /// counts against the limit on concurrent loads, and waits for a permit for at most <paramref name="timeout"/>.
-    /// Several keys require a batch loader.
+    /// counts against the limit on concurrent loads.
     /// </summary>
-    public async Task<LoadResult[]> InvokeAsync(CacheKey[] keys, TimeSpan timeout, LoadPurpose purpose)
+    /// <param name="flights">The loads, which no other caller can join. Several require a batch loader.</param>
+    /// <param name="timeout">The caller's request timeout, which limits the wait for a permit.</param>
+    /// <param name="purpose">The reason for the call.</param>
+    /// <param name="cancellationToken">Cancels the wait. The call continues if it has started.</param>
+    public async Task<LoadResult[]> InvokeAsync(
+        Flight[] flights, TimeSpan timeout, LoadPurpose purpose, CancellationToken cancellationToken = default)
     {
         var completion = new TaskCompletionSource<LoadResult[]>();
         bool isRefresh = purpose is LoadPurpose.Refresh;
-        if (!isRefresh) counters.Loads.Add(keys.Length);
-        counters.LoadsDeduplicated.Add(keys.Length);
-        Flight[] started = Array.ConvertAll(keys, static key => new Flight(key, version: 0));
-        TimeSpan? deadline = isRefresh ? null : clock.PreciseNow + timeout;
-        LoaderInvocation invocation = StartInvocation(started, deadline, OnCompleted);
-        if (!await completion.Task.CompletesWithinAsync(timeout, time, default))
+        bool isNested = purpose is LoadPurpose.NestedRead;
+        timeout = isNested ? options.LoadTimeout : GetQueueTimeout(timeout);
+
+        // The limiter never rejects a call without a deadline, so a loader's call stays queued until it gets the loan.
+        TimeSpan? deadline = isRefresh || isNested ? null : clock.PreciseNow + timeout;
+        LoaderInvocation invocation = _runner.Start(flights, purpose, deadline, OnCompleted);
+        if (!isRefresh) counters.Loads.Add(flights.Length);
+        counters.LoadsDeduplicated.Add(flights.Length);
+        try
         {
-            for (int i = 0; i < keys.Length; i++) invocation.Abandon();
+            await completion.Task.CompletesWithinAsync(timeout, time, cancellationToken);
+        }
+        finally
+        {
+            for (int i = 0; i < flights.Length && !invocation.HasStarted; i++) invocation.Abandon();
         }
 
-        LoadResult[] loaded = await completion.Task;
+        await completion.Task.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, cancellationToken);
         await IoThread.LeaveAsync(); // Leave the loader's thread, which has completed the call.
-        return loaded;
+        return await completion.Task;
 
-        void OnCompleted(LoaderInvocation completed, LoadResult[] results)
+        void OnCompleted(IReadOnlyList<Flight> completed, LoadResult[] results)
         {
             for (int i = 0; i < results.Length; i++)
             {
                 // An audit must not change how reads are served.
-                if (purpose is not LoadPurpose.Audit) RecordHealth(started[i], results[i]);
-                observer.OnLoaded(started[i], results[i]);
+                if (purpose is not LoadPurpose.Audit) RecordHealth(completed[i], results[i]);
+                observer.OnLoaded(completed[i], results[i]);
             }
 
             completion.SetResult(results);
-            Forget(completed);
         }
     }
 
-    /// <summary>Aborts all loads. Their waiting callers get <see cref="LoadStatus.TimedOut"/>.</summary>
-    public async ValueTask DisposeAsync()
+    /// <inheritdoc cref="LoaderRunner.DisposeAsync"/>
+    public ValueTask DisposeAsync() => _runner.DisposeAsync();
+
+    // Returns how long a load may wait for a permit, if its request has the given timeout.
+    private TimeSpan GetQueueTimeout(TimeSpan timeout) =>
+        options.ExplicitLoadTimeout > timeout && Limiter.QueueLength < MaxLongQueueLength ? options.LoadTimeout : timeout;
+
+    // Loads a batch with no more keys at a time than there are permits. The batch thus cannot fill the queue, which
+    // would reject its own last keys and the keys of other callers.
+    private async Task FeedAsync(FlightWaiter[] waiters, LoadWait wait)
     {
-        Interlocked.Exchange(ref _isStopped, 1);
-        foreach (LoaderInvocation invocation in _invocations.Keys) invocation.Abort();
-        if (_invocations.IsEmpty) _drained.TrySetResult();
-        await _drained.Task;
-        (Scheduler as DedicatedThreadScheduler)?.ReleaseIdleThreads();
+        int fed = Math.Min(waiters.Length, options.MaxConcurrentLoads);
+        await Task.WhenAll(Array.ConvertAll(waiters[..fed], FeedFromAsync));
+
+        // The caller asks again for the keys that this request had no time for.
+        foreach (FlightWaiter waiter in waiters.Skip(fed))
+        {
+            waiter.IssuedTicket = waiter.PresentedTicket != 0 ? waiter.PresentedTicket : entries.NextVersion();
+        }
+
+        async Task FeedFromAsync(FlightWaiter waiter)
+        {
+            await BeginAsync([waiter], wait.Start, wait);
+            while (waiter.IssuedTicket == 0 && clock.PreciseNow < wait.AnswerAt)
+            {
+                int next = Interlocked.Increment(ref fed) - 1;
+                if (next >= waiters.Length) return;
+
+                waiter = waiters[next];
+                waiter.HasBegunLate = true;
+                await BeginAsync([waiter], clock.PreciseNow, wait);
+            }
+        }
+    }
+
+    // Begins the waits of one caller, or continues those of its earlier request.
+    private Task BeginAsync(FlightWaiter[] waiters, TimeSpan now, in LoadWait wait)
+    {
+        TimeSpan queueDeadline = now + GetQueueTimeout(wait.Timeout);
+        List<Flight>? resumed = null;
+        foreach (FlightWaiter waiter in waiters)
+        {
+            waiter.QueueDeadline = queueDeadline;
+            if (_suspended.Take(waiter.PresentedTicket) is not { } earlier) continue;
+
+            // Another member may have issued the same ticket for another key.
+            if (earlier.Key == waiter.Key) waiter.Resume(earlier);
+            (resumed ??= []).Add(earlier.Flight!);
+        }
+
+        counters.Loads.Add(waiters.Count(static waiter => !waiter.IsResuming));
+        Task resolved = ResolveAsync(waiters, wait);
+
+        // The suspended waiters have kept their loads in the queue until now.
+        resumed?.ForEach(RemoveWaiter);
+        return resolved;
     }
 
     // Gives each waiter its outcome.
-    private Task ResolveAsync(FlightWaiter[] waiters, TimeSpan deadline, CancellationToken cancellationToken)
+    private Task ResolveAsync(FlightWaiter[] waiters, LoadWait wait)
     {
         List<Flight> started = new(waiters.Length);
         try
@@ -214,32 +257,35 @@ internal sealed class ReadThroughLoader(
             foreach (FlightWaiter waiter in waiters)
             {
                 JoinOrStart(waiter, started);
-                if (waiter.Outcome is null) waiter.Flight!.Call?.ExtendDeadline(deadline);
-                else if (waiter.Outcome is FoundLoad { IsRefreshDue: true }) Refresh(waiter.Key);
+                if (waiter.Outcome is FoundLoad { IsRefreshDue: true }) Refresh(waiter.Key);
+                if (waiter.Outcome is not null) continue;
+
+                waiter.Flight!.Call?.ExtendDeadline(waiter.QueueDeadline);
+                if (waiter.Nesting is LoadNesting.LendsPermit) waiter.Flight.BorrowPermit();
             }
         }
         finally
         {
             // 2. Call the loader for the loads that step 1 created. Do so even if step 1 threw, because other callers
             //    may already be waiting for them.
-            Start(started, deadline);
+            Start(started, LoadPurpose.Read, waiters.Max(static waiter => waiter.QueueDeadline));
         }
 
         // 3. Wait for each loader call separately, so that a hanging call does not delay step 4 for the others.
-        if (waiters is [{ Outcome: null }]) return WaitForCallAsync(waiters, deadline, cancellationToken);
+        if (waiters is [{ Outcome: null }]) return WaitForCallAsync(waiters, wait);
         return Task.WhenAll(waiters
             .Where(static waiter => waiter.Outcome is null)
             .GroupBy(static waiter => waiter.Flight!.Call)
-            .Select(call => WaitForCallAsync([.. call], deadline, cancellationToken)));
+            .Select(call => WaitForCallAsync([.. call], wait)));
     }
 
-    private async Task WaitForCallAsync(FlightWaiter[] waiters, TimeSpan deadline, CancellationToken cancellationToken)
+    private async Task WaitForCallAsync(FlightWaiter[] waiters, LoadWait wait)
     {
-        await Task.WhenAll(Array.ConvertAll(waiters, waiter => WaitAsync(waiter, deadline, cancellationToken)));
+        await Task.WhenAll(Array.ConvertAll(waiters, waiter => WaitAsync(waiter, wait)));
 
         // 4. Load the keys again whose outcomes this caller may not use, unless they have moved to another member.
         FlightWaiter[] unresolved = Array.FindAll(waiters, static waiter => waiter.Outcome is null && waiter.IsServed);
-        if (unresolved.Length > 0) await ResolveAsync(unresolved, deadline, cancellationToken);
+        if (unresolved.Length > 0) await ResolveAsync(unresolved, wait);
     }
 
     private void JoinOrStart(FlightWaiter waiter, List<Flight> started)
@@ -260,9 +306,17 @@ internal sealed class ReadThroughLoader(
             }
 
             Flight? running = flights.FindLocked(key);
-            if (running is not null && !isPrivate)
+            bool joins = running is not null && !isPrivate;
+            bool wouldQueue = joins ? running!.Call is not { HasStarted: true } : !CanStart(started);
+            if (wouldQueue && waiter.Nesting is LoadNesting.NeedsFreePermit)
             {
-                running.WaiterCount++;
+                waiter.Outcome = LoadOutcome.Busy;
+                return;
+            }
+
+            if (joins)
+            {
+                running!.WaiterCount++;
                 bool beganAfterArrival = running.Version > previous?.Version;
                 waiter.Join(running, mayFollowRemoval: !beganAfterArrival && entries.MayBeInvalidated(running.Version));
                 return;
@@ -277,51 +331,26 @@ internal sealed class ReadThroughLoader(
         }
     }
 
+    // Returns whether a further load would get a permit at once, or be part of a batch that is starting.
+    private bool CanStart(List<Flight> started) => Limiter.HasFreePermit || started.Count > 0;
+
     // The flight gets a copy of the key, because it can outlive the request and must not retain the request's buffer.
     private Flight CreateFlight(in CacheKey key) =>
         new(key.Copy(), entries.NextVersion()) { Validator = entries.GetValidator(key) };
 
-    private void Start(List<Flight> started, TimeSpan? deadline)
+    // Calls the loader once. Several flights require a batch loader.
+    private void Start(List<Flight> started, LoadPurpose purpose, TimeSpan? deadline)
     {
-        if (started.Count == 0)
-        {
-            return;
-        }
+        if (started.Count == 0) return;
 
         counters.LoadsDeduplicated.Add(started.Count);
-        if (_loader.SupportsBatches) StartInvocation(started, deadline, Complete);
-        else started.ForEach(flight => StartInvocation([flight], deadline, Complete));
+        _runner.Start(started, purpose, deadline, Complete);
     }
 
-    private LoaderInvocation StartInvocation(
-        IReadOnlyList<Flight> flights, TimeSpan? deadline, Action<LoaderInvocation, LoadResult[]> onCompleted)
+    private void Complete(IReadOnlyList<Flight> completed, LoadResult[] results)
     {
-        var invocation = new LoaderInvocation(_loader, _limiter, time, flights, deadline, onCompleted);
-        // Add the loader call to the set of running calls before starting it, because it can complete synchronously and
-        // then removes itself from that set.
-        _invocations[invocation] = true;
-        invocation.Start();
-        if (Volatile.Read(ref _isStopped) != 0) invocation.Abort();
-        return invocation;
-    }
-
-    private void Forget(LoaderInvocation invocation)
-    {
-        _invocations.TryRemove(invocation, out _);
-        if (Volatile.Read(ref _isStopped) != 0 && _invocations.IsEmpty) _drained.TrySetResult();
-    }
-
-    private void Complete(LoaderInvocation invocation, LoadResult[] results)
-    {
-        try
-        {
-            for (int i = 0; i < results.Length; i++) Complete(invocation.Flights[i], results[i]);
-            observer.OnCompleted(invocation.Flights);
-        }
-        finally
-        {
-            Forget(invocation);
-        }
+        for (int i = 0; i < results.Length; i++) Complete(completed[i], results[i]);
+        observer.OnCompleted(completed);
     }
 
     private void Complete(Flight flight, LoadResult result)
@@ -338,7 +367,7 @@ internal sealed class ReadThroughLoader(
             observer.OnLoaded(flight, result);
             if (flight.IsStored) observer.OnStored(flight);
         }
-        catch (ObjectDisposedException) when (_isStopped != 0)
+        catch (ObjectDisposedException) when (_runner.IsStopped)
         {
             // Ignore the error, because the node is shutting down and has disposed the store. The waiting callers get
             // "timed out".
@@ -359,11 +388,12 @@ internal sealed class ReadThroughLoader(
 
     private void RecordHealth(Flight flight, LoadResult result)
     {
-        if (result.Status is LoadStatus.Busy || Volatile.Read(ref _isStopped) != 0) return;
+        if (result.Status is LoadStatus.Busy || _runner.IsStopped) return;
 
         bool hasTimedOut = result.Status is LoadStatus.TimedOut;
         if (hasTimedOut) failures.Record("The origin did not respond within the load timeout.", exception: null);
-        if (result.IsFailure) origin.RecordFailure(flight.Key.Hash, hasTimedOut || IsSlow(flight));
+        bool isSlow = hasTimedOut || IsSlow(flight);
+        if (result.IsFailure) origin.RecordFailure(flight.Key.Hash, isSlow, failedVersion: flight.Version);
         else origin.RecordSuccess(flight.Key.Hash, clock.PreciseNow - flight.Call!.StartedAt);
     }
 
@@ -402,16 +432,22 @@ internal sealed class ReadThroughLoader(
         }
     }
 
-    private async Task WaitAsync(FlightWaiter waiter, TimeSpan deadline, CancellationToken cancellationToken)
+    private async Task WaitAsync(FlightWaiter waiter, LoadWait wait)
     {
         Flight flight = waiter.Flight!;
-        TimeSpan timeout = deadline - clock.PreciseNow;
-        TimeSpan answerAt = deadline - (AnswerShare * timeout);
         try
         {
-            if (!flight.IsCompleted && entries.IsRefreshDue(flight.Key))
+            // Another load may have taken the permit that was free.
+            if (waiter.Nesting is LoadNesting.NeedsFreePermit && !HasStarted() && !flight.IsCompleted)
             {
-                bool isOverdue = !await CompletesWithinAsync(origin.GetStaleTimeout(deadline - clock.PreciseNow));
+                waiter.Outcome = LoadOutcome.Busy;
+                return;
+            }
+
+            if (!flight.IsCompleted && !waiter.HasBegunLate && entries.IsRefreshDue(flight.Key))
+            {
+                TimeSpan now = clock.PreciseNow;
+                bool isOverdue = !await CompletesByAsync(now + origin.GetStaleTimeout(wait.Deadline - now));
                 if (isOverdue && entries.LookupStale(flight.Key) is { } stale)
                 {
                     GiveUp(stale);
@@ -419,19 +455,18 @@ internal sealed class ReadThroughLoader(
                 }
             }
 
-            // A load that is still queued gets the whole wait.
-            await CompletesWithinAsync(answerAt - clock.PreciseNow);
-            if (!IsSuspensible()) await CompletesWithinAsync(deadline - clock.PreciseNow);
+            // A load that may not be queued beyond this request gets the whole wait.
+            await CompletesByAsync(wait.AnswerAt);
+            if (!IsSuspensible()) await CompletesByAsync(wait.Deadline);
             if (!flight.IsCompleted)
             {
-                GiveUp(entries.LookupStale(flight.Key));
+                GiveUp(waiter.HasBegunLate ? null : entries.LookupStale(flight.Key));
                 return;
             }
 
             LoadOutcome? outcome = await flight.Completion;
             bool isLarge = outcome is FoundLoad { Value.Length: > PeerResult.MaxInlineValueLength };
-            bool lacksTime = isLarge && deadline - clock.PreciseNow < TransferShare * timeout;
-            if (lacksTime) GiveUp(stale: null);
+            if (isLarge && clock.PreciseNow > wait.TransferAt) GiveUp(stale: null);
             else waiter.Accept(outcome);
         }
         catch (OperationCanceledException) when (IsSlow(flight) && !flight.IsCompleted)
@@ -442,27 +477,30 @@ internal sealed class ReadThroughLoader(
         }
         finally
         {
-            RemoveWaiter(flight);
+            if (waiter.IssuedTicket == 0) RemoveWaiter(flight);
         }
 
-        ValueTask<bool> CompletesWithinAsync(TimeSpan wait) => flight.Completion.CompletesWithinAsync(
-            wait > TimeSpan.Zero ? wait : TimeSpan.Zero, time, cancellationToken);
+        ValueTask<bool> CompletesByAsync(TimeSpan end) =>
+            flight.Completion.CompletesWithinAsync(GetTimeUntil(end), time, wait.Cancellation);
 
-        bool IsSuspensible() => flight.Call is { HasStarted: true };
+        bool HasStarted() => flight.Call is { HasStarted: true };
+
+        bool IsSuspensible() => HasStarted() || waiter.QueueDeadline > wait.Deadline;
 
         void GiveUp(FoundLoad? stale)
         {
-            bool hasStarted = flight.Call is { HasStarted: true };
             bool isSuspended = stale is null && IsSuspensible();
-            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, isSlow: true, isSuspended);
-            waiter.Outcome = stale ?? (hasStarted ? LoadOutcome.TimedOut : LoadOutcome.Busy);
+            bool isOverdue = HasStarted() && !flight.IsCompleted && !waiter.HasBegunLate;
+            if (isOverdue) origin.RecordFailure(flight.Key.Hash, isSlow: true, isSuspended);
+            waiter.Outcome = stale ?? (HasStarted() ? LoadOutcome.TimedOut : LoadOutcome.Busy);
             if (!isSuspended) return;
 
             waiter.IssuedTicket = entries.NextVersion();
-            TimeSpan remaining = deadline - clock.PreciseNow;
-            _suspended.Add(waiter, remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero);
+            _suspended.Add(waiter, GetTimeUntil(wait.Deadline), onExpired: () => RemoveWaiter(flight));
         }
     }
+
+    private TimeSpan GetTimeUntil(TimeSpan end) => TimeSpan.FromTicks(Math.Max(0, (end - clock.PreciseNow).Ticks));
 
     // Records that one caller has stopped waiting for a load. If it was the last caller, a load that is still
     // queued is abandoned and removed from the table, so that later callers do not join a cancelled load.

@@ -274,6 +274,9 @@ internal sealed class LocalGroup : IAsyncDisposable
     /// <summary>Whether the group has a loader for missing keys.</summary>
     public bool HasLoader => Loader is not null;
 
+    /// <summary>How long a load may take at another member, or zero if no other member has a loader.</summary>
+    public TimeSpan OwnersLoadTimeout { get; set; }
+
     /// <summary>Begins to load missing keys with the loader in <see cref="Options"/>. Requires the flights.</summary>
     public void StartLoader()
     {

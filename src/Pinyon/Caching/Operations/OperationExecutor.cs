@@ -197,7 +197,7 @@ internal sealed class OperationExecutor(
 
         if (release.HasFailed)
         {
-            group.Origin.RecordFailure(key.Hash, isSlow: false);
+            group.Origin.RecordFailure(key.Hash, isSlow: false, failedVersion: release.Token);
         }
         else if (release.ReleasesAllWaiters)
         {

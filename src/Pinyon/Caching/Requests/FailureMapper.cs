@@ -105,7 +105,8 @@ internal static class FailureMapper
             PeerStatus.TookTooLong => outcome with { Error = ItemOutcome.CreateTookTooLongError() },
             PeerStatus.TimedOut or PeerStatus.NotShared or PeerStatus.LoadRunning => Fail(
                 CacheFailure.TimedOut,
-                "The key was not loaded in time. For a slow origin, raise the group's LoadTimeout (load-timeout)."),
+                "The key was not loaded in time. For a slow origin, raise the group's LoadTimeout (load-timeout). "
+                    + "If the loader reads from the cache, check those reads for a cycle."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
             PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
             PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),

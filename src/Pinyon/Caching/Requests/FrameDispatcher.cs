@@ -95,6 +95,6 @@ internal sealed class FrameDispatcher(RequestRouter router, RequestRecorder reco
         // A frame gains nothing for a lone item. A request that is logged or recorded needs a header of its own.
         if (itemCount == 1 && !OpenFrameTable.IsShared) return false;
         if (!router.Local.IsOpen || node.RequestLog.IsEnabled || NodeMeter.IsRequestRecorded) return false;
-        return SharedFrame.Supports(operation);
+        return SharedFrame.Supports(operation) && router.FindLender(operation) is null;
     }
 }

@@ -1,3 +1,4 @@
+using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Views;
@@ -78,6 +79,10 @@ internal sealed class RequestRouter
     /// <inheritdoc cref="CallAdmission.CreateDeadline"/>
     public Deadline CreateDeadline() => Admission.CreateDeadline();
 
+    /// <summary>Returns the loader of this group that would wait for an operation that starts now, or null.</summary>
+    public PermitLender? FindLender(PeerOperation operation) =>
+        operation is PeerOperation.Load ? LocalGroup.Loader?.CurrentLender : null;
+
     /// <summary>Creates a request that starts now, and gives each item's key its slot in this group.</summary>
     public RoutedRequest CreateRequest(PeerOperation operation, PeerItem[] items, bool streams = false)
     {
@@ -144,6 +149,7 @@ internal sealed class RequestRouter
         // 1. Admit the request, unless a shared frame has made its first attempt.
         if (call.FirstBatches is null)
         {
+            if (FindLender(call.Operation) is { } lender) LoadRepeater.Nest(call, lender);
             if (!StartGate.IsOpen && !await Admission.WaitAsync(call, token)) return finish(call.Outcomes, state);
             LocalGroup.Invalidator.ThrowIfDisabled();
         }
@@ -172,7 +178,8 @@ internal sealed class RequestRouter
     private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
         Deadline first = call.Deadline;
-        LoadRepeater? repeater = call.Operation is PeerOperation.Load ? new(call) : null;
+        using LoadRepeater? repeater =
+            call.Operation is PeerOperation.Load ? new(call, _views, LocalGroup.OwnersLoadTimeout) : null;
         while (true)
         {
             // 3a. Resend items whose member was unreachable to the member that serves the slot now.
@@ -182,11 +189,13 @@ internal sealed class RequestRouter
             bool isReadRefused = !StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
             if (isReadRefused && await Admission.TryRefuseAsync(call, cancellationToken)) return;
 
-            // 3b. Resend the items whose loads are still running, or that have waited for another's private result.
-            if (repeater?.Plan(_views.Current) is not { Count: > 0 } repeated) break;
+            // 3b. Resend the items that are still waiting for a load.
+            if (repeater is null || await repeater.PlanAsync(cancellationToken) is not [_, ..] repeated) break;
             call.Deadline = CreateDeadline();
             await DeliverAsync(call, repeated, redirects: 0, cancellationToken);
         }
+
+        repeater?.Dispose();
 
         // 3c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
         // error, because that attempt may have been applied. But never hide that the last attempt may have been.

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.ReadLeases;
 using Pinyon.Views;
@@ -96,6 +97,9 @@ internal sealed record RoutedRequest(
 
     /// <summary>Whether a key stays missing if its owner has no loader, even if this node has one.</summary>
     public bool LoadsOnlyAtOwner { get; init; }
+
+    /// <summary>The loader of the same group that waits for this load, or null.</summary>
+    public PermitLender? Lender { get; set; }
 
     /// <summary>Whether no item depends on the key's current entry, so that a write can be retried.</summary>
     public bool IsUnconditional

@@ -24,6 +24,22 @@ internal sealed record PeerReadOptions(Index Start = default, int MaxLength = in
 
     /// <summary>The <see cref="RunningLoad.Ticket"/> of the wait that this request continues, or zero.</summary>
     public ulong LoadTicket { get; init; }
+
+    /// <summary>Whether the sender is a loader of the same group. A member of protocol 4 ignores it.</summary>
+    public LoadNesting Nesting { get; init; }
+}
+
+/// <summary>Says what an owner does with a load for which its limit on concurrent loads has no permit.</summary>
+internal enum LoadNesting : byte
+{
+    /// <summary>The load is queued, because the sender is no loader of the group.</summary>
+    None,
+
+    /// <summary>The answer is <see cref="PeerStatus.Busy"/> at once, so that the sender can lend its permit.</summary>
+    NeedsFreePermit,
+
+    /// <summary>The load starts with the permit of the sender.</summary>
+    LendsPermit,
 }
 
 /// <summary>Describes the load of a result with the status <see cref="PeerStatus.LoadRunning"/>.</summary>

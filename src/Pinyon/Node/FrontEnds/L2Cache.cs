@@ -107,6 +107,21 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         CacheKey[] keys, bool isForL1, CancellationToken cancellationToken) => ReadManyAsync(
         PeerOperation.Load, Array.ConvertAll(keys, key => new PeerItem(key) { IsForL1 = isForL1 }), cancellationToken);
 
+    /// <summary>Runs this node's loader for one caller and a key of any owner, and stores nothing.</summary>
+    /// <exception cref="CacheException">The load has failed, has timed out, or has got no permit.</exception>
+    public async ValueTask<LoadResult> LoadUnsharedAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        var flight = new Flight(key, version: 0);
+        PermitLender? lender = router.FindLender(PeerOperation.Load);
+        LoadPurpose purpose = lender is null ? LoadPurpose.Read : LoadPurpose.NestedRead;
+        Task<LoadResult[]> load = router.LocalGroup.Loader!.InvokeAsync(
+            [flight], router.CreateDeadline().Remaining, purpose, cancellationToken);
+        if (lender is not null) node.Tasks.Observe(lender.LendAsync(flight.BorrowPermit, until: load));
+
+        LoadResult result = (await load)[0];
+        return result.IsFailure ? throw LeasedLoadRunner.ToOutcome(LoadOutcome.FromFailure(result)).Error! : result;
+    }
+
     /// <summary>Releases the <see cref="L2Result.LoadLease"/> of a reader that will not load the key.</summary>
     public void ReleaseLoadLease(in CacheKey key, ulong token)
     {

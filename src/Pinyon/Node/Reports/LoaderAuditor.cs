@@ -68,7 +68,8 @@ internal sealed class LoaderAuditor
     private async Task<byte[]?> LoadAsync(CacheKey key)
     {
         TimeSpan timeout = _router.CreateDeadline().Remaining;
-        LoadResult result = (await _router.LocalGroup.Loader!.InvokeAsync([key], timeout, LoadPurpose.Audit))[0];
+        Flight[] flights = [new(key, version: 0)];
+        LoadResult result = (await _router.LocalGroup.Loader!.InvokeAsync(flights, timeout, LoadPurpose.Audit))[0];
         if (result.IsFailure) throw new CacheException(CacheFailure.LoadFailed, result.Message);
         return result.Status is LoadStatus.Found ? SHA256.HashData(result.Bytes.Span) : null;
     }

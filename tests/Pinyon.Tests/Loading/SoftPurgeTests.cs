@@ -1,0 +1,112 @@
+using Pinyon.Testing;
+
+namespace Pinyon.Tests.Loading;
+
+/// <summary>A purged value is a miss until a load that began after the purge has failed or timed out.</summary>
+public sealed class SoftPurgeTests
+{
+    private string? _value = "old";
+    private int _latency = 10;
+    private int _loads;
+
+    public static TheoryData<bool> LoaderPlaces => [false, true];
+
+    [Theory]
+    [MemberData(nameof(LoaderPlaces))]
+    public void Readers_wait_for_a_slow_reload(bool inClient) => Run(inClient, async (cluster, group) =>
+    {
+        (_value, _latency) = ("new", 4_000);
+        await group.SoftPurgeAsync("pine");
+
+        Task<string> first = ReadAsync(group);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
+
+        (await Task.WhenAll(first, ReadAsync(group))).ShouldBe(["new", "new"]);
+    });
+
+    [Theory]
+    [MemberData(nameof(LoaderPlaces))]
+    public void A_failure_before_the_purge_does_not_count(bool inClient) => Run(inClient, async (cluster, group) =>
+    {
+        _value = null;
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(61));
+        (await ReadAsync(group)).ShouldBe("old");
+        _value = "new";
+
+        await group.SoftPurgeAsync("pine");
+
+        (await ReadAsync(group)).ShouldBe("new");
+    });
+
+    [Theory]
+    [MemberData(nameof(LoaderPlaces))]
+    public void A_failing_load_that_began_before_the_purge_does_not_count(bool inClient) =>
+        Run(inClient, async (cluster, group) =>
+        {
+            (_value, _latency) = (null, 1_000);
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(61));
+            Task<string> earlier = ReadAsync(group);
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(500));
+            _value = "new";
+
+            await group.SoftPurgeAsync("pine");
+
+            (await earlier).ShouldBe("LoadFailed");
+            (await ReadAsync(group)).ShouldBe("new");
+        });
+
+    [Theory]
+    [InlineData(false, 10)]
+    [InlineData(false, 4_000)]
+    [InlineData(false, 60_000)]
+    [InlineData(true, 10)]
+    [InlineData(true, 4_000)]
+    public void After_a_failed_reload_the_old_value_is_returned_at_once(bool inClient, int latency) =>
+        Run(inClient, async (cluster, group) =>
+        {
+            (_value, _latency) = (null, latency);
+            await group.SoftPurgeAsync("pine");
+
+            (await ReadAsync(group)).ShouldBe("old");
+
+            long start = cluster.Time.GetTimestamp();
+            (await ReadAsync(group)).ShouldBe("old");
+            (cluster.Time.GetElapsedTime(start), _loads).ShouldBe((TimeSpan.Zero, 2));
+        });
+
+    private static async Task<string> ReadAsync(CacheGroup group)
+    {
+        try
+        {
+            return ScriptedLoader.TextOf(await group.GetAsync("pine"));
+        }
+        catch (CacheException error)
+        {
+            return $"{error.Failure}";
+        }
+    }
+
+    private void Run(bool inClient, Func<VirtualCluster, CacheGroup, Task> test)
+    {
+        VirtualCluster running = null!;
+        VirtualCluster.Run(nodes: 2, inClient ? _ => { } : AddGroup, async cluster =>
+        {
+            running = cluster;
+            VirtualNode node = inClient ? await cluster.AddClientAsync(AddGroup) : cluster.Nodes[0];
+            (await ReadAsync(node.GetGroup("loaded"))).ShouldBe("old");
+            await test(cluster, node.GetGroup("loaded"));
+        });
+
+        void AddGroup(PinyonBuilder pinyon) => pinyon.AddGroup("loaded", group =>
+        {
+            group.StaleIfError = TimeSpan.FromHours(1);
+            group.Loader = async (_, _, _) =>
+            {
+                string? value = _value;
+                _loads++;
+                await running.AdvanceAsync(TimeSpan.FromMilliseconds(_latency));
+                return value is null ? LoadResult.Failed("503") : ScriptedLoader.Text(value);
+            };
+        });
+    }
+}
