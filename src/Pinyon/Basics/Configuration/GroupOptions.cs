@@ -24,11 +24,14 @@ public sealed class GroupOptions
     private const double MaxJitterRatio = 0.1;
     internal const int MaxReplicaCount = 3;
     private const int ConcurrentLoadsLimit = 10_000;
+    private const int DefaultLoads = 256;
+    internal const int DefaultDatabaseLoads = 16;
 
     /// <summary>How long a loaded value is cached if neither its loader nor its group gives a time.</summary>
     internal static readonly TimeSpan DefaultLoadedTimeToLive = TimeSpan.FromMinutes(1);
 
     private int? _replicaCount;
+    private int? _maxConcurrentLoads;
 
     /// <summary>The name of the group, 1 to 255 characters. It identifies the group on all members.</summary>
     public required string Name { get; set; }
@@ -104,11 +107,16 @@ public sealed class GroupOptions
     }
 
     /// <summary>
-    /// The maximum number of concurrent loader calls on this node, from 1 to 10,000. The default is 256. Further loads
+    /// The maximum number of concurrent loader calls on this node, from 1 to 10,000. The default is 256, or 16 for a
+    /// loader that takes a <c>DbContext</c>, an <c>IDbContextFactory</c> or a <c>DbDataSource</c>. Further loads
     /// are queued, and a blocking loader uses one thread per call. A lower limit protects the origin, but callers may
     /// fail with <see cref="CacheFailure.Busy"/>.
     /// </summary>
-    public int MaxConcurrentLoads { get; set; } = 256;
+    public int MaxConcurrentLoads
+    {
+        get => _maxConcurrentLoads ?? (LoadsFromDatabase ? DefaultDatabaseLoads : DefaultLoads);
+        set => _maxConcurrentLoads = value;
+    }
 
     /// <summary>
     /// The age after which a read reloads a value in the background, while the old value is still served. It must be
@@ -267,6 +275,9 @@ public sealed class GroupOptions
 
     /// <summary>The <see cref="LoadTimeout"/> if the application has set it, or else null.</summary>
     internal TimeSpan? ExplicitLoadTimeout { get; set; }
+
+    /// <summary>Whether each load is known to need a connection to a database.</summary>
+    internal bool LoadsFromDatabase { get; set; }
 
     /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
     internal string? OriginName { get; set; }
