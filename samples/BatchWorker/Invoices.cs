@@ -19,11 +19,8 @@ internal sealed class Invoices([FromKeyedServices("prices")] ICacheGroup prices,
         application.StopApplication();
     }
 
-    // GetManyAsync does not throw when a single key fails, so each result must be checked for an error.
-    private static int PriceOf(BatchGetResult result) => result switch
-    {
-        { Entry: { } entry } => BitConverter.ToInt32(entry.Bytes.Span),
-        { Error: { } error } => throw error,
-        _ => throw new KeyNotFoundException($"The supplier has no article {result.Key}."),
-    };
+    // GetManyAsync does not throw when a single key fails, but reading that key's entry does.
+    private static int PriceOf(BatchGetResult result) => result.Entry is { } entry
+        ? BitConverter.ToInt32(entry.Bytes.Span)
+        : throw new KeyNotFoundException($"The supplier has no article {result.Key}.");
 }

@@ -206,7 +206,7 @@ public sealed class SharedFrameTests
 
             (await caller.GetManyAsync(keys)).ShouldAllBe(result => result.Entry != null);
 
-            (await limited).Count(result => result.Entry is not null).ShouldBe(2);
+            (await limited).Count(result => result.Error is null && result.Entry is not null).ShouldBe(2);
             MemoryMarshal.TryGetArray((await one)!.Value.Bytes, out ArraySegment<byte> retained).ShouldBeTrue();
             retained.Array!.Length.ShouldBe(1000);
         }

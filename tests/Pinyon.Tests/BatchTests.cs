@@ -24,9 +24,9 @@ public sealed class BatchTests
 
             IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(keys, maxBytes: 300_010);
 
-            results.Select(result => result.Entry?.Bytes.Length ?? 0)
+            results.Select(result => result.Error is null ? result.Entry!.Value.Bytes.Length : 0)
                 .ShouldBe([100_000, 100_000, 100_000, 0, 0, 0, 0, 0, 0, 0, 0, 10]);
-            foreach (BatchGetResult omitted in results.Where(result => result.Entry is null))
+            foreach (BatchGetResult omitted in results.Where(result => result.Error is not null))
             {
                 (omitted.Error?.Failure, omitted.OmittedLength).ShouldBe((CacheFailure.TooLarge, 100_000));
             }

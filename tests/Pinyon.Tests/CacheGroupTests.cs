@@ -168,7 +168,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
         _cluster["a"].GetOwner(only.Key).Name.ShouldBe("c");
         only.Error!.Failure.ShouldBe(CacheFailure.InvalidReply);
         only.Error.Message.ShouldContain("c (c.test:7946)");
-        found.Count(result => result.Entry is not null).ShouldBe(2);
+        found.Count(result => result.Error is null && result.Entry is not null).ShouldBe(2);
         found.Count(result => result.Error?.Failure is CacheFailure.InvalidReply).ShouldBe(1);
         _cluster["a"].Statistics.PeerErrors.ShouldBe(2);
     }

@@ -196,7 +196,7 @@ internal sealed class CacheService(
         {
             var outcome = new BatchGetResponse.Types.Result { Error = Report(result.Error, ApiError.FromBatchRead) };
             response.Results.Add(outcome);
-            if (result.Entry is not { } entry) continue;
+            if (result.FoundEntry is not { } entry) continue;
 
             Entry message = ToEntry(entry);
             long bytes = message.Length + message.ContentType.Length;

@@ -34,7 +34,7 @@ internal sealed class BatchHandler(
             await request.ServedGroup.GetManyAsync(keys.Items, memory, request.Aborted);
 
         body.Dispose(); // An unread response must not hold the body's reservation.
-        bytes += results.Sum(static result => result.Entry?.Length ?? 0);
+        bytes += results.Sum(static result => result.FoundEntry?.Length ?? 0);
         await SendAsync(request.Context, keys.IsBase64, writer => writer.Write(results), bytes, memory);
     }
 

@@ -25,8 +25,8 @@ internal sealed partial class BatchResponseWriter(Utf8JsonWriter json, List<bool
         for (int i = 0; i < results.Count; i++)
         {
             BatchGetResult result = results[i];
-            WriteItemStart(i, result.Key, BatchFields.Found, result.Entry is not null);
-            if (result.Entry is { Bytes: var rest } entry)
+            WriteItemStart(i, result.Key, BatchFields.Found, result.FoundEntry is not null);
+            if (result.FoundEntry is { Bytes: var rest } entry)
             {
                 json.WritePropertyName(BatchFields.Value);
                 for (; rest.Length > SegmentBytes; rest = rest[SegmentBytes..])

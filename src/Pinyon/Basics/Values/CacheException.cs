@@ -16,4 +16,7 @@ public sealed class CacheException : Exception
 
     /// <summary>The reason why the operation failed.</summary>
     public CacheFailure Failure { get; }
+
+    /// <summary>Returns an exception to throw instead of this one, which several results may share.</summary>
+    internal CacheException Wrap() => new(Failure, Message, this);
 }

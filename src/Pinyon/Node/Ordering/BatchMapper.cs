@@ -65,7 +65,7 @@ internal sealed class BatchMapper(RequestRouter router, NodeContext node)
         int first = 0;
         while (first < results.Length && TryRead(keys[first], freeBytes / (results.Length - first), out results[first]))
         {
-            if (freeBytes != long.MaxValue) freeBytes -= results[first].Entry?.Length ?? 0;
+            if (freeBytes != long.MaxValue) freeBytes -= results[first].FoundEntry?.Length ?? 0;
             if (++first % RequestTimeSlice.ItemsPerYield == 0) await YieldAsync(cancellationToken);
         }
 
