@@ -86,8 +86,10 @@ public sealed class PinyonBuilder
         where TLoader : class, IGroupLoader
     {
         Services.TryAddScoped<TLoader>();
+        bool usesDatabase = DatabaseLoaderDetector.UsesDatabase<TLoader>(Services);
         Options.Configure<IServiceScopeFactory>((options, scopes) => options
             .AddGroup(name, group => group.Loader = new ScopedLoader<TLoader>(scopes).LoadAsync)
+            .AddGroup(name, group => group.LoadsFromDatabase = usesDatabase)
             .AddGroup(name, configure));
         return this;
     }

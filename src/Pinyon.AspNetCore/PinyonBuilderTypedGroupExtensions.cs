@@ -3,6 +3,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Typed;
 
 namespace Pinyon;
@@ -26,7 +27,10 @@ public static class PinyonBuilderTypedGroupExtensions
     /// string, an integer, an enum, a <see cref="Guid"/> or a <see cref="DateOnly"/>, or has a registered format.
     /// </param>
     /// <param name="configure">Modifies the group's options.</param>
-    /// <param name="entryOptions">Returns the lifetime and the tags of a result of the loader, even of null.</param>
+    /// <param name="entryOptions">
+    /// Returns the lifetime and the tags of a result of the loader, even of null. The lifetime is also the default for
+    /// a written object.
+    /// </param>
     /// <returns>The same builder, for chaining.</returns>
     /// <example>
     /// <code>
@@ -44,7 +48,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
     {
         ArgumentNullException.ThrowIfNull(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, _, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, _, token) =>
             new(loader(key, token)));
     }
 
@@ -61,7 +65,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T1 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
             new(loader(key, Get<T1>(scope, keyed[^2]), token)));
     }
 
@@ -79,7 +83,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T2 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
             new(loader(key, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token)));
     }
 
@@ -98,7 +102,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T3 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
             new(loader(key, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token)));
     }
 
@@ -113,7 +117,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
     {
         ArgumentNullException.ThrowIfNull(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, _, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, _, token) =>
             loader(key, token));
     }
 
@@ -129,7 +133,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T1 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
             loader(key, Get<T1>(scope, keyed[^2]), token));
     }
 
@@ -146,7 +150,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T2 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
             loader(key, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token));
     }
 
@@ -164,7 +168,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T3 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, configure, entryOptions, (key, scope, token) =>
+        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
             loader(key, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token));
     }
 
@@ -179,7 +183,10 @@ public static class PinyonBuilderTypedGroupExtensions
     /// token, the loader can take up to three services, which come from a new scope for each load.
     /// </param>
     /// <param name="configure">Modifies the group's options.</param>
-    /// <param name="entryOptions">Returns the lifetime and the tags of a value in the loader's dictionary.</param>
+    /// <param name="entryOptions">
+    /// Returns the lifetime and the tags of a value in the loader's dictionary. The lifetime is also the default for a
+    /// written object.
+    /// </param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddBatchGroup<TKey, TValue>(
         this PinyonBuilder builder,
@@ -190,7 +197,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
     {
         ArgumentNullException.ThrowIfNull(loader);
-        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, _, token) =>
+        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, _, token) =>
             loader(keys, token));
     }
 
@@ -205,7 +212,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T1 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
+        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, scope, token) =>
             loader(keys, Get<T1>(scope, keyed[^2]), token));
     }
 
@@ -221,7 +228,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T2 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
+        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, scope, token) =>
             loader(keys, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token));
     }
 
@@ -238,7 +245,7 @@ public static class PinyonBuilderTypedGroupExtensions
         where T3 : notnull
     {
         object?[] keyed = GetServiceKeys(loader);
-        return AddBatch<TKey, TValue>(builder, name, configure, entryOptions, (keys, scope, token) =>
+        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, scope, token) =>
             loader(keys, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token));
     }
 
@@ -275,14 +282,15 @@ public static class PinyonBuilderTypedGroupExtensions
     {
         var registrar = new TypedGroupRegistrar<string, T>(builder, name);
         builder.Services.TryAddScoped<TLoader>();
-        return registrar.Add(LoadAsync, loadsBatches: false, configure);
+        bool usesDatabase = DatabaseLoaderDetector.UsesDatabase<TLoader>(builder.Services);
+        return registrar.Add(LoadAsync, loadsBatches: false, usesDatabase, configure);
 
-        static async ValueTask<LoadedObject<T>[]> LoadAsync(
+        static async ValueTask<Func<string, LoadedObject<T>>> LoadAsync(
             string[] keys, IServiceProvider scope, CancellationToken cancellationToken)
         {
             TLoader loader = scope.GetRequiredService<TLoader>();
             T? value = await loader.LoadAsync(keys[0], cancellationToken);
-            return [new(value, new() { Tags = value is null ? null : loader.GetTags(keys[0], value) })];
+            return key => new(value, new() { Tags = value is null ? null : loader.GetTags(key, value) });
         }
     }
 
@@ -291,7 +299,8 @@ public static class PinyonBuilderTypedGroupExtensions
     /// <param name="builder">The builder of the node.</param>
     /// <param name="format">Returns the text under which a key is stored. Different keys need different texts.</param>
     /// <param name="parse">
-    /// Returns the key of a text. The text is not found if this throws, or if the key has another text.
+    /// Returns the key of a text. The text is not found if this throws, or if the key has another text. A call of a
+    /// group throws if this does not restore the caller's key, which is compared if its type has value equality.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddKeyFormat<TKey>(
@@ -301,7 +310,7 @@ public static class PinyonBuilderTypedGroupExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(format);
         ArgumentNullException.ThrowIfNull(parse);
-        builder.Services.AddSingleton(new KeyFormat<TKey>(format, parse));
+        builder.Services.AddSingleton<KeyFormat<TKey>>(new CheckedKeyFormat<TKey>(format, parse));
         return builder;
     }
 
@@ -319,36 +328,42 @@ public static class PinyonBuilderTypedGroupExtensions
     private static PinyonBuilder AddSingle<TKey, TValue>(
         PinyonBuilder builder,
         string name,
+        Delegate original,
         Action<GroupOptions>? configure,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions,
         Func<TKey, IServiceProvider, CancellationToken, ValueTask<TValue>> loader)
         where TKey : notnull
     {
-        return new TypedGroupRegistrar<TKey, TValue>(builder, name).Add(LoadAsync, loadsBatches: false, configure);
+        return new TypedGroupRegistrar<TKey, TValue>(builder, name) { EntryOptions = entryOptions }
+            .Add(LoadAsync, loadsBatches: false, DatabaseLoaderDetector.UsesDatabase(original), configure);
 
-        async ValueTask<LoadedObject<TValue>[]> LoadAsync(TKey[] keys, IServiceProvider scope, CancellationToken token)
+        async ValueTask<Func<TKey, LoadedObject<TValue>>> LoadAsync(
+            TKey[] keys, IServiceProvider scope, CancellationToken token)
         {
             TValue value = await loader(keys[0], scope, token);
-            return [new(value, entryOptions?.Invoke(keys[0], value) ?? default)];
+            return key => new(value, entryOptions?.Invoke(key, value) ?? default);
         }
     }
 
     private static PinyonBuilder AddBatch<TKey, TValue>(
         PinyonBuilder builder,
         string name,
+        Delegate original,
         Action<GroupOptions>? configure,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions,
         Func<TKey[], IServiceProvider, CancellationToken, Task<Dictionary<TKey, TValue>>> loader)
         where TKey : notnull
     {
-        return new TypedGroupRegistrar<TKey, TValue>(builder, name).Add(LoadAsync, loadsBatches: true, configure);
+        return new TypedGroupRegistrar<TKey, TValue>(builder, name) { EntryOptions = entryOptions }
+            .Add(LoadAsync, loadsBatches: true, DatabaseLoaderDetector.UsesDatabase(original), configure);
 
-        async ValueTask<LoadedObject<TValue>[]> LoadAsync(TKey[] keys, IServiceProvider scope, CancellationToken token)
+        async ValueTask<Func<TKey, LoadedObject<TValue>>> LoadAsync(
+            TKey[] keys, IServiceProvider scope, CancellationToken token)
         {
             Dictionary<TKey, TValue> values = await loader(keys, scope, token);
-            return Array.ConvertAll(keys, key => values.TryGetValue(key, out TValue? value)
+            return key => values.TryGetValue(key, out TValue? value)
                 ? new LoadedObject<TValue>(value, entryOptions?.Invoke(key, value) ?? default)
-                : default);
+                : default;
         }
     }
 }

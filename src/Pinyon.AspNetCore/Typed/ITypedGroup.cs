@@ -14,7 +14,9 @@ namespace Pinyon;
 /// Values are stored exactly as the serializer writes them (JSON by default), so clients in other languages can read
 /// them. An entry's flags identify its type, and an entry of another type is a miss. So is an entry whose type had
 /// other members, even one that you have set; if its value must remain readable, use a new type and new keys. An entry
-/// with flags below 65,536 is read as <typeparamref name="TValue"/>. Serializer exceptions propagate to the caller.
+/// with flags below 65,536 is read as <typeparamref name="TValue"/>, without regard to the case of JSON names, and is
+/// an error if it has an object of which no property matches a member. Serializer exceptions propagate to the caller,
+/// except that a batch reports them for their keys, as <see cref="CacheFailure.WrongType"/>.
 /// </para>
 /// </remarks>
 public interface ITypedGroup<TKey, TValue>
@@ -34,6 +36,11 @@ public interface ITypedGroup<TKey, TValue>
         IReadOnlyList<TKey> keys, CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="ICacheGroup.SetAsync"/>
+    /// <remarks>
+    /// In a group with a loader, the object lives as long as a loaded one by default. With
+    /// <c>AddEntityFrameworkCore</c>, an object that contains an entity lives there for at most five seconds, and a
+    /// commit to the entity's table removes it.
+    /// </remarks>
     ValueTask SetAsync(
         TKey key, TValue value, TypedEntryOptions options = default, CancellationToken cancellationToken = default);
 
@@ -69,7 +76,8 @@ public interface ITypedGroup<T> : ITypedGroup<string, T>
     {
         CallerContext.LeaveInAsyncMethod();
         IReadOnlyList<TypedGetResult<T>> results = await GetManyAsync(keys, cancellationToken);
-        return [.. results.Select(static each =>
-            new TypedGetResult<string, T> { Key = each.Key, Value = each.Value, Error = each.Error })];
+        return [.. results.Select(static each => each.Error is null
+            ? new TypedGetResult<string, T> { Key = each.Key, Value = each.Value }
+            : new TypedGetResult<string, T> { Key = each.Key, Error = each.Error })];
     }
 }

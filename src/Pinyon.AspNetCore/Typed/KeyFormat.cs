@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -15,7 +16,9 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
     public static KeyFormat<TKey> Get(IServiceProvider services, string group) =>
         services.GetService<KeyFormat<TKey>>() ?? (KeyFormat<TKey>)CreateBuiltIn(group);
 
-    public string Format(TKey key) => key is null ? throw new ArgumentNullException(nameof(key)) : format(key);
+    /// <summary>Returns the text of a caller's key.</summary>
+    /// <exception cref="ArgumentException">The text may be that of another key.</exception>
+    public virtual string Format(TKey key) => GetText(key);
 
     /// <summary>Returns the key whose text this is. Other spellings, such as <c>042</c>, are refused.</summary>
     /// <remarks>An entry under another spelling would survive the removal of its key.</remarks>
@@ -24,7 +27,7 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
         try
         {
             key = parse(text);
-            return Format(key) == text;
+            return GetText(key) == text;
         }
         catch (Exception)
         {
@@ -35,7 +38,9 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
     }
 
     /// <summary>Looks a key up in an L1 cache. The built-in formats allocate nothing.</summary>
-    public virtual L1Entry? Find(L1Cache l1, TKey key) => l1.Find(Format(key));
+    public virtual L1Entry? Find(L1Cache l1, TKey key) => l1.Find(GetText(key));
+
+    private string GetText(TKey key) => key is null ? throw new ArgumentNullException(nameof(key)) : format(key);
 
     private static object CreateBuiltIn(string group) => default(TKey) switch
     {
@@ -65,6 +70,33 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
 
         static TKey Parse(string text) => (TKey)Enum.Parse(typeof(TKey), text);
     }
+}
+
+/// <summary>An application's format. It refuses a key that its parser does not restore from the key's text.</summary>
+internal sealed class CheckedKeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> parse)
+    : KeyFormat<TKey>(format, parse)
+    where TKey : notnull
+{
+    public override string Format(TKey key)
+    {
+        string text = base.Format(key);
+        return IsRestored(key, text) ? text : throw new ArgumentException(
+            $"The parser of AddKeyFormat does not restore this {typeof(TKey)} from its text, so another key may have "
+            + "the same text. Format all of the key's parts, and escape the separators in them.",
+            nameof(key));
+    }
+
+    public override L1Entry? Find(L1Cache l1, TKey key) =>
+        base.Find(l1, key) is { } entry && IsRestored(key, entry.Key) ? entry : null;
+
+    private bool IsRestored(TKey key, string text) => TryParse(text, out TKey? parsed)
+        && (EqualityComparer<TKey>.Default.Equals(key, parsed) || !HasValueEquality(parsed, text));
+
+    // A record with an array differs from a second result of the parser. Other classes keep the default hash code.
+    private bool HasValueEquality(TKey parsed, string text) =>
+        TryParse(text, out TKey? again)
+        && EqualityComparer<TKey>.Default.Equals(parsed, again)
+        && parsed.GetHashCode() != RuntimeHelpers.GetHashCode(parsed);
 }
 
 /// <summary>The format of a type that writes its text to the stack.</summary>

@@ -7,9 +7,10 @@ public readonly record struct TypedEntryOptions
     public static TypedEntryOptions DoNotCache => new() { TimeToLive = TimeSpan.Zero };
 
     /// <summary>
-    /// The time after which the entry expires. Null uses the group's default. For a loaded object,
-    /// <see cref="Timeout.InfiniteTimeSpan"/> means no limit. It is not cached if the time is zero or otherwise
-    /// negative, and a write rejects such a time.
+    /// The time after which the entry expires. Null uses the group's default, which in a group with a loader is the
+    /// same for written and loaded objects. <see cref="Timeout.InfiniteTimeSpan"/> means no limit, except that a
+    /// written object keeps the group's <see cref="GroupOptions.TimeToLive"/>. A loaded object is not cached if the
+    /// time is zero or otherwise negative, and a write rejects such a time.
     /// </summary>
     public TimeSpan? TimeToLive { get; init; }
 

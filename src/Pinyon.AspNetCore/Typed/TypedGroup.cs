@@ -1,10 +1,11 @@
-using Pinyon.AspNetCore.Serialization;
+using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Typed;
 
 /// <summary>Maps the keys and objects of a typed group to the text and bytes of a cache group.</summary>
 internal class TypedGroup<TKey, TValue>(
-    CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, TypedReader<TKey, TValue> reader)
+    CacheGroup group, KeyFormat<TKey> keyFormat, TypedReader<TKey, TValue> reader, TypedWriter<TKey, TValue> writer)
     : ITypedGroup<TKey, TValue>
     where TKey : notnull
 {
@@ -26,15 +27,13 @@ internal class TypedGroup<TKey, TValue>(
 
     public ValueTask SetAsync(
         TKey key, TValue value, TypedEntryOptions options = default, CancellationToken cancellationToken = default) =>
-        group.SetAsync(ToCacheKey(key), Serialize(value, options), cancellationToken);
+        writer.SetAsync(key, value, options, cancellationToken);
 
     public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
         IEnumerable<KeyValuePair<TKey, TValue>> values,
         TypedEntryOptions options = default,
         CancellationToken cancellationToken = default) =>
-        group.SetManyAsync(
-            [.. values.Select(pair => new BatchWrite(ToCacheKey(pair.Key), Serialize(pair.Value, options)))],
-            cancellationToken);
+        writer.SetManyAsync(values, options, cancellationToken);
 
     public ValueTask<bool> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         group.RemoveAsync(ToCacheKey(key), cancellationToken);
@@ -46,36 +45,31 @@ internal class TypedGroup<TKey, TValue>(
         return group.RemoveManyAsync([.. keys.Select(ToCacheKey)], cancellationToken);
     }
 
-    public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
-        group.RemoveByTagAsync(tag, cancellationToken);
+    public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        if (TagList.Validate([tag]) is { } error) throw new ArgumentException(error, nameof(tag));
+
+        // The replay of a failed removal can remove later writes, which only a loader can restore.
+        if (group.Api.Options.HasLoader) await new TagRemover([group], pages: []).RemoveAsync([tag], cancellationToken);
+        else await group.RemoveByTagAsync(tag, cancellationToken);
+    }
 
     private CacheKey ToCacheKey(TKey key) => new(keyFormat.Format(key));
-
-    private CacheValue Serialize(TValue value, TypedEntryOptions options)
-    {
-        ArgumentNullException.ThrowIfNull(value);
-        value = codec.Materialize(value);
-        var serialized = new CacheValue(codec.ToBytes(value), codec.TypeId, options.TimeToLive)
-        {
-            Tags = options.Tags,
-            ContentType = codec.Shape.WrittenMediaType,
-        };
-        if (codec.Copy(value, serialized.Bytes).Loss is { } loss) throw new NotSupportedException(loss);
-        return serialized;
-    }
 }
 
 /// <summary>A typed group whose keys are strings.</summary>
 internal sealed class TypedGroup<T>(
-    CacheGroup group, KeyFormat<string> keyFormat, ValueCodec<T> codec, TypedReader<string, T> reader)
-    : TypedGroup<string, T>(group, keyFormat, codec, reader), ITypedGroup<T>
+    CacheGroup group, KeyFormat<string> keyFormat, TypedReader<string, T> reader, TypedWriter<string, T> writer)
+    : TypedGroup<string, T>(group, keyFormat, reader, writer), ITypedGroup<T>
 {
     async ValueTask<IReadOnlyList<TypedGetResult<T>>> ITypedGroup<T>.GetManyAsync(
         IReadOnlyList<string> keys, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
         IReadOnlyList<TypedGetResult<string, T>> results = await GetManyAsync(keys, cancellationToken);
-        return [.. results.Select(static each =>
-            new TypedGetResult<T> { Key = each.Key, Value = each.Value, Error = each.Error })];
+        return [.. results.Select(static each => each.Error is null
+            ? new TypedGetResult<T> { Key = each.Key, Value = each.Value }
+            : new TypedGetResult<T> { Key = each.Key, Error = each.Error })];
     }
 }

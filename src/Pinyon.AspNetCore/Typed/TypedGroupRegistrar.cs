@@ -3,6 +3,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Configuration;
 
@@ -24,6 +26,9 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         _name = name;
         _serviceKey = builder.Key is null ? name : $"{builder.Key}/{name}";
     }
+
+    /// <inheritdoc cref="TypedLoader{TKey, TValue}.EntryOptions"/>
+    public Func<TKey, TValue, TypedEntryOptions>? EntryOptions { private get; init; }
 
     private IServiceCollection Services => _builder.Services;
 
@@ -47,7 +52,8 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
     }
 
     /// <summary>Registers the group with a loader, which replaces an earlier loader of the same types.</summary>
-    public PinyonBuilder Add(ObjectLoader<TKey, TValue> load, bool loadsBatches, Action<GroupOptions>? configure)
+    public PinyonBuilder Add(
+        ObjectLoader<TKey, TValue> load, bool loadsBatches, bool usesDatabase, Action<GroupOptions>? configure)
     {
         // The other loader's "not found" would hide the values of this one.
         if (Services.Any(IsLoaderOfOtherTypes))
@@ -58,13 +64,14 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         }
 
         Services.AddKeyedSingleton(_serviceKey, (services, _) =>
-            new TypedLoader<TKey, TValue>(services, GetKeyFormat(services), load));
+            new TypedLoader<TKey, TValue>(services, GetKeyFormat(services), load) { EntryOptions = EntryOptions });
         _builder.Options.Configure<IServiceProvider>((options, services) =>
         {
             var loader = services.GetRequiredKeyedService<TypedLoader<TKey, TValue>>(_serviceKey);
             GroupOptions group = options.GetOrAddGroup(_name);
             group.Loader = loadsBatches ? null : loader.LoadAsync;
             group.BatchLoader = loadsBatches ? loader.LoadManyAsync : null;
+            group.LoadsFromDatabase = usesDatabase;
         });
         return Add(configure);
     }
@@ -129,9 +136,16 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         KeyFormat<TKey> keyFormat = GetKeyFormat(services);
         ValueCodec<TValue> codec = services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
         var reader = services.GetRequiredKeyedService<TypedReader<TKey, TValue>>(_serviceKey);
-        return keyFormat is KeyFormat<string> textFormat && reader is TypedReader<string, TValue> textReader
-            ? (TypedGroup<TKey, TValue>)(object)new TypedGroup<TValue>(group, textFormat, codec, textReader)
-            : new TypedGroup<TKey, TValue>(group, keyFormat, codec, reader);
+        var writer = new TypedWriter<TKey, TValue>(group, keyFormat, codec)
+        {
+            EntryOptions = services.GetKeyedService<TypedLoader<TKey, TValue>>(_serviceKey)?.EntryOptions,
+            Inspector = services.GetService<IValueInspector>(),
+            Freshness = FreshnessRule.Create(services, group.Api.L2.EntryTime),
+        };
+        return (keyFormat, reader, writer) is
+            (KeyFormat<string> text, TypedReader<string, TValue> textReader, TypedWriter<string, TValue> textWriter)
+            ? (TypedGroup<TKey, TValue>)(object)new TypedGroup<TValue>(group, text, textReader, textWriter)
+            : new TypedGroup<TKey, TValue>(group, keyFormat, reader, writer);
     }
 }
 

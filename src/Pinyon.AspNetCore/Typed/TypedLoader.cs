@@ -15,6 +15,9 @@ internal sealed class TypedLoader<TKey, TValue>(
     IServiceProvider services, KeyFormat<TKey> keyFormat, ObjectLoader<TKey, TValue> load)
     where TKey : notnull
 {
+    /// <summary>Returns the lifetime and the tags of an object, or is null if the group has no such function.</summary>
+    public Func<TKey, TValue, TypedEntryOptions>? EntryOptions { get; init; }
+
     // Resolved on first use, because it needs the node's options, of which this loader is a part.
     private ValueCodec<TValue> Codec => field ??= services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
 
@@ -69,9 +72,19 @@ internal sealed class TypedLoader<TKey, TValue>(
         TKey[] keys, Converter<LoadedObject<TValue>, TResult> convert, CancellationToken cancellationToken)
     {
         await using AsyncServiceScope scope = services.CreateAsyncScope();
-        return Array.ConvertAll(
-            await load(keys, scope.ServiceProvider, cancellationToken),
-            loaded => convert(loaded.Value is { } value ? loaded with { Value = Codec.Materialize(value) } : loaded));
+        Func<TKey, LoadedObject<TValue>> find = await load(keys, scope.ServiceProvider, cancellationToken);
+        return Array.ConvertAll(keys, key =>
+        {
+            try
+            {
+                LoadedObject<TValue> loaded = find(key);
+                return convert(loaded.Value is { } value ? loaded with { Value = Codec.Materialize(value) } : loaded);
+            }
+            catch (Exception error) when (ToFailure(error) is TResult failure)
+            {
+                return failure; // The other keys of a batch keep their objects.
+            }
+        });
     }
 
     private LoadResult Serialize(LoadedObject<TValue> loaded) =>
@@ -113,8 +126,9 @@ internal sealed class TypedLoader<TKey, TValue>(
     }
 }
 
-/// <summary>Returns one object for each key. It receives several keys only if the application loads batches.</summary>
-internal delegate ValueTask<LoadedObject<TValue>[]> ObjectLoader<TKey, TValue>(
+/// <summary>Loads the objects of keys. It receives several keys only if the application loads batches.</summary>
+/// <returns>A function that returns the object of one of those keys. If it throws, only that key fails.</returns>
+internal delegate ValueTask<Func<TKey, LoadedObject<TValue>>> ObjectLoader<TKey, TValue>(
     TKey[] keys, IServiceProvider scope, CancellationToken cancellationToken);
 
 /// <summary>What a typed loader has returned for one key.</summary>

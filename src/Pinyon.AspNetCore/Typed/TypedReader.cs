@@ -28,6 +28,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private readonly L1Sweeper _sweeper;
     private readonly KeyFormat<TKey> _keyFormat;
     private readonly ValueCodec<TValue> _codec;
+    private ValueCodec<TValue>? _foreignCodec;
     private int _substituteLoads;
 
     public TypedReader(CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, long maxLocalBytes)
@@ -86,9 +87,11 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
                 TValue? value = await CompleteAsync(read, replies[position].Result, cancellationToken);
                 results[index] = results[index] with { Value = value };
             }
-            catch (CacheException error)
+            catch (Exception error) when (error is not (OperationCanceledException or ObjectDisposedException))
             {
-                results[index] = results[index] with { Error = error };
+                CacheException failure =
+                    error as CacheException ?? new(CacheFailure.WrongType, ExceptionText.GetMessage(error), error);
+                results[index] = results[index] with { Error = failure };
             }
         }
 
@@ -147,14 +150,6 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private Read BeginRead(TKey key, bool loads, LoadedValueRead? nested)
     {
         string text = _keyFormat.Format(key);
-        if (loads && Loader is not null && !_keyFormat.TryParse(text, out _))
-        {
-            throw new ArgumentException(
-                $"The group '{_group.Name}' cannot load this key, because the parser of AddKeyFormat does not restore "
-                + "it from its text. Escape the separators in the key's parts.",
-                nameof(key));
-        }
-
         return new Read(key, new HybridCall(text, text, EntryOptions, Tags: null), loads, _l2.EntryTime.Now, nested);
     }
 
@@ -191,7 +186,8 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
     private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
     {
-        TValue value = _codec.Read(found.Bytes);
+        ValueCodec<TValue> codec = GetCodec(found);
+        TValue value = codec.Read(found.Bytes);
         if (GetValidToken(reply) is not { } token)
         {
             read.Nested?.Complete(found, tags: null, value);
@@ -199,11 +195,14 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         }
 
         L1Value<TValue> held =
-            value is null ? default : L1Value<TValue>.OfDeserialized(_codec, value, found.Bytes, mayCopy: true);
+            value is null ? default : L1Value<TValue>.OfDeserialized(codec, value, found.Bytes, mayCopy: true);
         PutInL1(read, token, held, found.TimeToLive);
         read.Nested?.Complete(found, token.Tags, value);
         return value;
     }
+
+    private ValueCodec<TValue> GetCodec(in CacheEntry entry) =>
+        entry.Flags < TypeIdentifier.MinId ? _foreignCodec ??= ForeignJson.CreateCodec(_codec) : _codec;
 
     private EntryChangeToken? GetValidToken(in L2Result reply) =>
         reply.ChangeToken is { } token && token.IsValid(_l2.Time.Now, _l2.EntryTime.Now) ? token : null;

@@ -34,7 +34,8 @@ public sealed class TypedGroupTests
         IReadOnlyList<TypedGetResult<Tree>> results = await trees.GetManyAsync(keys);
 
         results.Select(result => result.Key).ShouldBe(keys);
-        results.Select(result => result.Value?.Kind).ShouldBe(["elm", null, null, null, "other", "oak"]);
+        results.Where(result => result.Error is null).Select(result => result.Value?.Kind)
+            .ShouldBe(["elm", null, "other", "oak"]);
         results.Select(result => result.Error?.Failure)
             .ShouldBe([null, CacheFailure.LoadFailed, null, CacheFailure.LoadFailed, null, null]);
     });

@@ -72,7 +72,8 @@ public enum CacheFailure
 
     /// <summary>
     /// The key's value cannot be read or updated as bytes, because it is a Redis collection, such as a hash. The entry
-    /// is unchanged. It can still be replaced, removed or given another expiration.
+    /// is unchanged. It can still be replaced, removed or given another expiration. In a typed group's batch, a value
+    /// could not be converted from or to the group's type, and the inner exception says why.
     /// </summary>
     WrongType,
 

@@ -44,9 +44,11 @@ internal static class SettingsComparer
     }
 
     // Returns whether a client has asked for a setting. Its loader is never a difference, because the client
-    // runs that loader itself if the key's owner has none.
+    // runs that loader itself if the key's owner has none. Nor is the limit that protects its database.
     private static bool IsConfigured(GroupSetting setting, GroupOptions options) =>
-        setting != GroupSettings.Loader && setting.Get(options) != GroupSettings.GetDefault(setting);
+        setting != GroupSettings.Loader
+        && setting.Get(options) != GroupSettings.GetDefault(setting)
+        && (setting.Name, options.LoadsFromDatabase) is not (nameof(GroupOptions.MaxConcurrentLoads), true);
 
     // Members agree on a default replica count by themselves, as soon as they have each other's announcements.
     private static bool AreBothDefaults(GroupOptions options, GroupDefinition other) =>

@@ -167,6 +167,15 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
     public int GetSlot(in CacheKey key) => key.WithSlot(router.LocalGroup.SlotMapping).Slot;
 
+    /// <summary>Returns the time to live that serves a written value as long as a loaded one, or null.</summary>
+    public TimeSpan? CreateLoadedTimeToLive()
+    {
+        // Servers without a loader never ask their clients to refresh a written value.
+        ExpirationPolicy times = router.LocalGroup.Expiration;
+        bool missesRefresh = node.IsClient && Options.RefreshAfter is not null;
+        return ItemMapper.ToTimeSpan(missesRefresh ? times.GetRefreshAfter() : times.GetLoadedTimeToLive(requested: 0));
+    }
+
     /// <summary>Returns the default attributes of an entry that is created at <paramref name="now"/>.</summary>
     public EntryAttributes CreateAttributes(long now) => Procedures.Entries.CreateAttributes(now);
 }

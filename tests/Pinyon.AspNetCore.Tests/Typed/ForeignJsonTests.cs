@@ -1,0 +1,109 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Typed;
+
+/// <summary>Tests how a typed group reads JSON that another program has written.</summary>
+public sealed partial class ForeignJsonTests
+{
+    [Theory]
+    [InlineData("""{"name":"pine","cents":250}""", "pine", 250, false)]
+    [InlineData("""{"name":"pine","cents":250}""", "pine", 250, true)]
+    [InlineData("""{"NAME":"pine","height":7}""", "pine", 0, false)]
+    [InlineData("{}", null, 0, false)]
+    public void Names_match_without_regard_to_case(string json, string? name, int cents, bool isGenerated) =>
+        Run<Item>(json, isGenerated, async items =>
+        {
+            for (int i = 0; i < 3; i++) (await items.GetAsync("k")).ShouldBe(new Item(name, cents));
+        });
+
+    // The converter of the member makes each L1 hit deserialize the bytes again.
+    [Fact]
+    public void Each_copy_of_a_mutable_object_is_read_in_the_same_way() =>
+        Run<Order>("""{"items":[{"name":"pine"}],"day":"Monday"}""", isGenerated: false, async orders =>
+        {
+            for (int i = 0; i < 3; i++) (await orders.GetAsync("k"))!.Items.ShouldBe([new Item("pine", 0)]);
+        });
+
+    [Theory]
+    [InlineData("""{"error":"quota"}""", false)]
+    [InlineData("""{"error":"quota"}""", true)]
+    [InlineData("""{"items":[{"name":"pine"},{"error":"quota"}]}""", false)]
+    [InlineData("""{"byName":{"pine":{"error":"quota"}}}""", false)]
+    [InlineData("quota", false)]
+    public void An_object_without_any_known_member_is_an_error_and_stays(string json, bool isGenerated) =>
+        Run<Order>(json, isGenerated, async orders =>
+        {
+            await Assert.ThrowsAsync<JsonException>(async () => await orders.GetAsync("k"));
+            await Assert.ThrowsAsync<JsonException>(async () => await orders.GetIfPresentAsync("k"));
+
+            (await orders.GetManyAsync(["k", "missing"])).Select(each => each.Error?.Failure)
+                .ShouldBe([CacheFailure.WrongType, null]);
+            Encoding.UTF8.GetString((await orders.Untyped.GetIfPresentAsync("k"))!.Value.Bytes.Span).ShouldBe(json);
+        });
+
+    [Fact]
+    public void Types_that_accept_other_names_are_read()
+    {
+        const string Json = """{"error":"quota"}""";
+
+        Run<Dictionary<string, string>>(Json, isGenerated: false, async group =>
+            (await group.GetAsync("k"))!["error"].ShouldBe("quota"));
+        Run<Open>(Json, isGenerated: false, async group => (await group.GetAsync("k"))!.Rest!.Count.ShouldBe(1));
+        Run<Shape>("""{"$type":"circle","Radius":2}""", isGenerated: false, async group =>
+            (await group.GetAsync("k")).ShouldBe(new Circle(2)));
+    }
+
+    [Fact]
+    public void Members_that_differ_only_in_case_are_matched_exactly() =>
+        Run<Twins>("""{"a":1,"A":2}""", isGenerated: false, async group =>
+            (await group.GetAsync("k")).ShouldBe(new Twins { Lower = 1, Upper = 2 }));
+
+    private static void Run<T>(string json, bool isGenerated, Func<ITypedGroup<string, T>, Task> test)
+        where T : class => VirtualCluster.Run(
+        nodes: 1,
+        pinyon =>
+        {
+            pinyon.AddGroup("foreign", (string _, CancellationToken _) => Task.FromResult<T>(null!));
+            if (isGenerated) pinyon.AddJsonContext(GeneratedJson.Default);
+        },
+        async cluster =>
+        {
+            ITypedGroup<string, T> group = cluster.Nodes[0].Get<ITypedGroup<string, T>>();
+            await group.Untyped.SetAsync("k", new CacheValue(Encoding.UTF8.GetBytes(json)));
+            await test(group);
+        });
+
+    internal sealed record Item(string? Name, int Cents);
+
+    internal sealed record Order(List<Item> Items, Dictionary<string, Item> ByName)
+    {
+        [JsonConverter(typeof(JsonStringEnumConverter<DayOfWeek>))]
+        public DayOfWeek Day { get; set; }
+    }
+
+    private sealed class Open
+    {
+        [JsonExtensionData]
+        public Dictionary<string, JsonElement>? Rest { get; set; }
+    }
+
+    [JsonDerivedType(typeof(Circle), "circle")]
+    private record Shape;
+
+    private sealed record Circle(int Radius) : Shape;
+
+    private sealed record Twins
+    {
+        [JsonPropertyName("a")]
+        public int Lower { get; init; }
+
+        [JsonPropertyName("A")]
+        public int Upper { get; init; }
+    }
+
+    [JsonSerializable(typeof(Order))]
+    internal sealed partial class GeneratedJson : JsonSerializerContext;
+}
