@@ -68,9 +68,10 @@ public sealed class ClientLoaderTests
         _loadMilliseconds = 100;
         TimeSpan start = cluster.Time.Elapsed;
 
-        string?[] values = await GetManyAsync(cluster, 'X', Keys);
+        IReadOnlyList<BatchGetResult> results = await cluster.UsersOn('X').GetManyAsync(Keys);
 
-        values.Count(value => value == "old").ShouldBe(Keys.Length - 1);
+        results.Count(result => result.Error is null && ChangingCluster.TextOf(result.Entry) == "old")
+            .ShouldBe(Keys.Length - 1);
         (cluster.Time.Elapsed - start).ShouldBeLessThanOrEqualTo(Deployment.UsersWith().LoadTimeout);
         await Assert.ThrowsAsync<CacheException>(() => hanging);
     });
