@@ -122,7 +122,8 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         long maxLocalBytes = MemoryPlan.Embedded.L1Bytes / services.GetServices<TypedGroupName>().Count();
         return new TypedReader<TKey, TValue>(group, GetKeyFormat(services), codec, maxLocalBytes)
         {
-            Loader = services.GetKeyedService<TypedLoader<TKey, TValue>>(_serviceKey),
+            HasLoader = group.Api.Options.HasLoader
+                && services.GetKeyedService<TypedLoader<TKey, TValue>>(_serviceKey) is not null,
             Mismatches = new TypeMismatchReporter(
                 group.Api.Options.Name,
                 services.GetRequiredService<IMeterFactory>(),

@@ -39,7 +39,7 @@ internal sealed class TypedLoader<TKey, TValue>(
         if (valid.Count == 0) return results;
         try
         {
-            LoadResult[] loaded = await RunAsync([.. valid.Values], Serialize, cancellationToken);
+            LoadResult[] loaded = await RunAsync([.. valid.Values], cancellationToken);
             foreach ((int index, LoadResult result) in valid.Keys.Zip(loaded)) results[index] = result;
         }
         catch (Exception error)
@@ -50,26 +50,11 @@ internal sealed class TypedLoader<TKey, TValue>(
         return results;
     }
 
-    /// <summary>Loads an object on this node, for a key of any owner.</summary>
-    /// <exception cref="CacheException">The loader has thrown.</exception>
-    public async ValueTask<LoadedObject<TValue>> LoadObjectAsync(TKey key, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return (await RunAsync([key], static loaded => loaded, cancellationToken))[0];
-        }
-        catch (Exception error) when (!cancellationToken.IsCancellationRequested)
-        {
-            throw new CacheException(CacheFailure.LoadFailed, ToFailure(error).Message, error);
-        }
-    }
-
     private static LoadResult ToFailure(Exception error) =>
         LoadResult.Failed($"{error.GetType()}: {ExceptionText.GetMessage(error)}") with { Error = error };
 
-    // Converts the objects before their scope ends, because a lazy sequence or a getter may need its services.
-    private async ValueTask<TResult[]> RunAsync<TResult>(
-        TKey[] keys, Converter<LoadedObject<TValue>, TResult> convert, CancellationToken cancellationToken)
+    // Serializes the objects before their scope ends, because a lazy sequence or a getter may need its services.
+    private async ValueTask<LoadResult[]> RunAsync(TKey[] keys, CancellationToken cancellationToken)
     {
         await using AsyncServiceScope scope = services.CreateAsyncScope();
         Func<TKey, LoadedObject<TValue>> find = await load(keys, scope.ServiceProvider, cancellationToken);
@@ -77,18 +62,17 @@ internal sealed class TypedLoader<TKey, TValue>(
         {
             try
             {
-                LoadedObject<TValue> loaded = find(key);
-                return convert(loaded.Value is { } value ? loaded with { Value = Codec.Materialize(value) } : loaded);
+                return Serialize(find(key));
             }
-            catch (Exception error) when (ToFailure(error) is TResult failure)
+            catch (Exception error)
             {
-                return failure; // The other keys of a batch keep their objects.
+                return ToFailure(error); // The other keys of a batch keep their objects.
             }
         });
     }
 
     private LoadResult Serialize(LoadedObject<TValue> loaded) =>
-        (loaded.Value is { } value ? Serialize(value) : LoadResult.NotFound) with
+        (loaded.Value is { } value ? Serialize(Codec.Materialize(value)) : LoadResult.NotFound) with
         {
             IsCacheable = loaded.IsCacheable,
             TimeToLive = loaded.IsCacheable ? loaded.Options.TimeToLive : null,
@@ -103,9 +87,11 @@ internal sealed class TypedLoader<TKey, TValue>(
             reads.Add(services.GetService<IValueInspector>()?.Inspect(value, reads) ?? Dependency.None);
         }
 
+        CheckedCopy<TValue> copy = Codec.Copy(value, bytes);
         return LoadResult.Found(bytes) with
         {
-            Flags = Codec.Copy(value, bytes).Loss is null ? Codec.TypeId : TypeIdentifier.Unreadable,
+            Flags = copy.Loss is null ? Codec.TypeId : TypeIdentifier.Unreadable,
+            Original = copy.Loss is { } loss ? new UnsharedObject<TValue>(value, loss, copy.IsOriginalConsumed) : null,
             ContentType = Codec.Shape.LoadedMediaType,
         };
     }
@@ -130,6 +116,12 @@ internal sealed class TypedLoader<TKey, TValue>(
 /// <returns>A function that returns the object of one of those keys. If it throws, only that key fails.</returns>
 internal delegate ValueTask<Func<TKey, LoadedObject<TValue>>> ObjectLoader<TKey, TValue>(
     TKey[] keys, IServiceProvider scope, CancellationToken cancellationToken);
+
+/// <summary>A loaded object that its bytes do not restore, so that only one reader in this process can use it.</summary>
+/// <param name="Value">The object.</param>
+/// <param name="Loss">Describes what the bytes lack.</param>
+/// <param name="IsConsumed">Whether serializing has used the object up.</param>
+internal sealed record UnsharedObject<TValue>(TValue Value, string Loss, bool IsConsumed);
 
 /// <summary>What a typed loader has returned for one key.</summary>
 /// <param name="Value">The object, or null if the origin has none.</param>

@@ -5,6 +5,7 @@ using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 using Pinyon.NearCaching;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Typed;
 
@@ -17,9 +18,6 @@ namespace Pinyon.AspNetCore.Typed;
 internal sealed class TypedReader<TKey, TValue> : IDisposable
     where TKey : notnull
 {
-    /// <summary>The most loads that run at once in place of replies that a pending removal may affect.</summary>
-    private const int MaxSubstituteLoads = 16;
-
     private static readonly PinyonEntryOptions EntryOptions = new();
 
     private readonly CacheGroup _group;
@@ -29,7 +27,6 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private readonly KeyFormat<TKey> _keyFormat;
     private readonly ValueCodec<TValue> _codec;
     private ValueCodec<TValue>? _foreignCodec;
-    private int _substituteLoads;
 
     public TypedReader(CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, long maxLocalBytes)
     {
@@ -45,8 +42,8 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
     public required TypeMismatchReporter Mismatches { private get; init; }
 
-    /// <summary>The group's loader, or null if it has none.</summary>
-    public TypedLoader<TKey, TValue>? Loader { private get; init; }
+    /// <summary>Whether this node has a loader of the group's objects.</summary>
+    public bool HasLoader { private get; init; }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ValueTask<TValue?> GetAsync(TKey key, bool loads, CancellationToken cancellationToken)
@@ -157,7 +154,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private ValueTask<TValue?> CompleteAsync(in Read read, in L2Result reply, CancellationToken cancellationToken)
     {
         _l1.Remove(_l1.Find(read.Call.KeyText));
-        if (reply.Rejection is { } error && Loader is not null) return SubstituteAsync(read, error, cancellationToken);
+        if (reply.Rejection is not null && HasLoader) return ReloadAsync(read, unusable: null, cancellationToken);
         if (reply is { Entry: null, Rejection: null } && GetValidToken(reply) is { } token)
         {
             // The token ends with the owner's entry. This lifetime only lets the sweeper free the memory.
@@ -167,21 +164,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         if (reply.Entry is not { } entry) return default;
         if (reply.Rejection is not null) throw reply.Rejection;
         if (CheckType(entry)) return new(Deserialize(read, reply, entry));
-        return read.Loads && Loader is not null ? ReloadAsync(read, entry, cancellationToken) : default;
-    }
-
-    // Fails instead of waiting for a turn, because a loader may read its own group.
-    private async ValueTask<TValue?> SubstituteAsync(Read read, CacheException rejection, CancellationToken token)
-    {
-        try
-        {
-            if (Interlocked.Increment(ref _substituteLoads) > MaxSubstituteLoads) throw rejection;
-            return await ReloadAsync(read, unusable: null, token);
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _substituteLoads);
-        }
+        return read.Loads && HasLoader ? ReloadAsync(read, entry, cancellationToken) : default;
     }
 
     private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
@@ -234,34 +217,32 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
             && await TryUpdateAsync(_group.RemoveAsync(key, version, cancellationToken)))
         {
             if (await _group.GetAsync(key, cancellationToken) is not { } reloaded) return default;
-            if (CheckType(reloaded)) return _codec.Read(reloaded.Bytes);
+            if (CheckType(reloaded)) return GetCodec(reloaded).Read(reloaded.Bytes);
             unusable = reloaded;
         }
 
         // 2. The owner loads another type, or objects without an equal copy, so load the object on this node.
-        LoadedObject<TValue> loaded = await Loader!.LoadObjectAsync(read.Key, cancellationToken);
-        if (loaded.Value is not { } original) return default;
-        ReadOnlyMemory<byte> bytes = _codec.ToBytes(original);
-        CheckedCopy<TValue> copy = _codec.Copy(original, bytes);
-        if (copy.Loss is { } loss)
+        LoadResult loaded = await _l2.LoadUnsharedAsync(key, cancellationToken);
+        if (loaded.Status is not LoadStatus.Found) return default;
+        if (loaded.Original is UnsharedObject<TValue> unshared)
         {
-            Mismatches.ReportLoss(loss);
-            return copy.IsOriginalConsumed ? throw new NotSupportedException(loss) : original;
+            Mismatches.ReportLoss(unshared.Loss);
+            return unshared.IsConsumed ? throw new NotSupportedException(unshared.Loss) : unshared.Value;
         }
 
         // 3. Store it, unless it may have tags. This write would not notice the removal of a tag during the load.
-        bool mayHaveTags = loaded.Options.Tags is [_, ..] || LoadedValueRead.IsTracked(_group.Api.Options);
-        if (unusable is { } old && loaded.IsCacheable && !mayHaveTags)
+        bool mayHaveTags = loaded.Tags is [_, ..] || LoadedValueRead.IsTracked(_group.Api.Options);
+        if (unusable is { } old && loaded.IsStorable && !mayHaveTags)
         {
             // A write cannot ask for no limit, so it leaves the lifetime to the group.
-            TimeSpan? timeToLive = loaded.Options.TimeToLive ?? _group.Api.Options.LoadedTimeToLive;
+            TimeSpan? timeToLive = loaded.TimeToLive ?? _group.Api.Options.LoadedTimeToLive;
             if (timeToLive == Timeout.InfiniteTimeSpan) timeToLive = null;
-            var value = new CacheValue(bytes, _codec.TypeId, timeToLive) { ContentType = _codec.Shape.LoadedMediaType };
+            var value = new CacheValue(loaded.Bytes, loaded.Flags, timeToLive) { ContentType = loaded.ContentType };
             var isUnchanged = WriteCondition.IfVersion(old.Version);
             await TryUpdateAsync(_group.TrySetAsync(key, value, isUnchanged, cancellationToken));
         }
 
-        return copy.IsOriginalConsumed ? copy.Value : original;
+        return _codec.Read(loaded.Bytes);
     }
 
     /// <summary>The read of one key that L1 could not serve.</summary>

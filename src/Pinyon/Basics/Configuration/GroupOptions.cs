@@ -72,7 +72,8 @@ public sealed class GroupOptions
 
     /// <summary>
     /// The time to live of entries that do not specify their own. The default is null: written entries stay until they
-    /// are evicted, and loaded values live for one minute, unless <see cref="RefreshAfter"/> is set.
+    /// are evicted, and loaded values live for one minute, unless <see cref="RefreshAfter"/> is set. An object that is
+    /// written to a typed group with a loader counts as loaded.
     /// <see cref="Timeout.InfiniteTimeSpan"/> removes that limit, which suits data that never changes.
     /// </summary>
     public TimeSpan? TimeToLive { get; set; }
