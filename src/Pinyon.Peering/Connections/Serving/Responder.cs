@@ -278,7 +278,6 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
 
     private void SendReply(uint requestId, PeerReply reply, int requestBytes)
     {
-        if (!connection.IsCurrentProtocol) PreviousProtocol.Downgrade(reply.Results);
         long valueBytes = 0;
         foreach (ref readonly PeerResult result in reply.Results.AsSpan()) valueBytes += result.Bytes;
         bool mayFit = reply.IsStreamed ? reply.Results[0].Length == 0 : valueBytes <= FrameHeader.MaxSmallLength;
