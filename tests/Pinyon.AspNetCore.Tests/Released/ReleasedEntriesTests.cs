@@ -4,6 +4,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Hosting.Internal;
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.Messages;
+using Pinyon.Operations;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Released;
@@ -13,12 +15,14 @@ namespace Pinyon.AspNetCore.Tests.Released;
 public sealed class ReleasedEntriesTests
 {
     private const string SampleWithQueries = "entries-payload-2-queries.json";
+    private const string SampleWithZstandard = "entries-payload-2-zstandard.json";
+    private const int LoadedAgain = -1;
 
     private static readonly Tree Pine = new("pinyon", 12, ["nut", "松"]);
 
     private static readonly PinyonEntryOptions FailSafe = new() { IsFailSafeEnabled = true };
 
-    public static TheoryData<string> Samples => ["entries-payload-2.json", SampleWithQueries];
+    public static TheoryData<string> Samples => ["entries-payload-2.json", SampleWithQueries, SampleWithZstandard];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -100,9 +104,26 @@ public sealed class ReleasedEntriesTests
         (await node.Get<IDistributedCache>().GetStringAsync("", Token)).ShouldBe("hashed key");
     });
 
-    [Fact]
-    public void An_entry_with_queries_is_a_hit_until_its_staleness_bound_and_keeps_its_ETag() => Run(
-        SampleWithQueries,
+    [Theory]
+    [InlineData("1", 1)]
+    [InlineData("2", LoadedAgain)]
+    public void A_loaded_object_is_a_hit_only_with_its_origin_version_and_a_written_one_with_any(
+        string originVersion, int loadedHeight) => Run(
+        SampleWithZstandard,
+        async (node, _) =>
+        {
+            var forest = node.Get<ITypedGroup<int, Tree>>();
+
+            (await forest.GetAsync(1, Token)).ShouldBeEquivalentTo(Pine with { Height = loadedHeight });
+            (await forest.GetAsync(2, Token)).ShouldBeEquivalentTo(Pine with { Height = 2 });
+        },
+        originVersion: originVersion);
+
+    [Theory]
+    [InlineData(SampleWithQueries)]
+    [InlineData(SampleWithZstandard)]
+    public void An_entry_with_queries_is_a_hit_until_its_staleness_bound_and_keeps_its_ETag(string file) => Run(
+        file,
         async (node, cluster) =>
         {
             await ShouldHitAsync(node, "query", Pine);
@@ -133,7 +154,11 @@ public sealed class ReleasedEntriesTests
         }
     }
 
-    private static void Run(string file, Func<VirtualNode, VirtualCluster, Task> test, bool tracksDependencies = false)
+    private static void Run(
+        string file,
+        Func<VirtualNode, VirtualCluster, Task> test,
+        bool tracksDependencies = false,
+        string originVersion = "1")
     {
         string json = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "released", file));
         VirtualCluster.Run(1, Configure, async cluster =>
@@ -141,13 +166,7 @@ public sealed class ReleasedEntriesTests
             VirtualNode node = cluster.Nodes[0];
             foreach (StoredEntry entry in JsonSerializer.Deserialize<StoredEntry[]>(json)!)
             {
-                var value = new CacheValue(Convert.FromHexString(entry.Bytes), entry.Flags, entry.TimeToLive)
-                {
-                    Tags = entry.Tags,
-                    ContentType = entry.ContentType,
-                };
-                var key = new CacheKey(Convert.FromHexString(entry.Key));
-                await node.GetGroup(entry.Group).SetAsync(key, value, Token);
+                await StoreAsync(node.GetGroup(entry.Group), entry);
             }
 
             await test(node, cluster);
@@ -156,13 +175,51 @@ public sealed class ReleasedEntriesTests
         void Configure(PinyonBuilder pinyon) => pinyon
             .AddHybridCache(options => options.TrackDependencies = tracksDependencies)
             .AddTypedGroup<Tree>("trees")
+            .AddGroup(
+                "forest",
+                (int _, CancellationToken _) => Task.FromResult(Pine with { Height = LoadedAgain }),
+                group => group.OriginVersion = originVersion)
             .AddDistributedCache()
             .Services.AddSingleton<IHostEnvironment>(new HostingEnvironment { ApplicationName = "Shop" });
     }
 
+    // Only a migration or a replication carries an origin stamp.
+    private static async Task StoreAsync(CacheGroup group, StoredEntry entry)
+    {
+        var key = new CacheKey(Convert.FromHexString(entry.Key));
+        var value = new CacheValue(Convert.FromHexString(entry.Bytes), entry.Flags, entry.TimeToLive)
+        {
+            Tags = entry.Tags,
+            ContentType = entry.ContentType,
+        };
+        if (entry.OriginStamp == 0)
+        {
+            await group.SetAsync(key, value, Token);
+            return;
+        }
+
+        ulong version = group.Api.L2.NextVersion();
+        var item = new PeerItem(key, value.Bytes, TimeToLive: (long)entry.TimeToLive!.Value.TotalMilliseconds)
+        {
+            Flags = entry.Flags,
+            ContentType = entry.ContentType,
+            State = new(version) { IsForOwner = true, Load = new() { OriginStamp = entry.OriginStamp } },
+        };
+        var header = new PeerHeader(group.Router.View.RingChecksum, version, false, ulong.MaxValue) { Sender = "old" };
+        var request = new PeerRequest(PeerOperation.Replicate, entry.Group, header, [item]);
+        await group.Router.LocalGroup.Executor.ExecuteAsync(request, default(Caller), Token);
+    }
+
     /// <summary>An entry of a group, with its key and its value in hexadecimal.</summary>
     private sealed record StoredEntry(
-        string Group, string Key, string Bytes, uint Flags, TimeSpan? TimeToLive, string[] Tags, string? ContentType);
+        string Group,
+        string Key,
+        string Bytes,
+        uint Flags,
+        TimeSpan? TimeToLive,
+        string[] Tags,
+        string? ContentType,
+        ulong OriginStamp);
 }
 
 public sealed record Tree(string Name, int Height, string[] Parts);

@@ -24,6 +24,8 @@ public sealed class ReleasedMemberTableTests : IDisposable
     [InlineData("members-postgresql.sql")]
     [InlineData("members-sqlite-0.2.0.sql")]
     [InlineData("members-postgresql-0.2.0.sql")]
+    [InlineData("members-sqlite-0.3.0.sql")]
+    [InlineData("members-postgresql-0.3.0.sql")]
     public async Task An_instance_registers_beside_the_released_row_and_contacts_its_address(string file)
     {
         using var member = new TcpListener(IPAddress.Loopback, 0);

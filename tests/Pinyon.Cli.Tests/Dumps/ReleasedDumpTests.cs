@@ -14,8 +14,6 @@ public sealed class ReleasedDumpTests : IAsyncLifetime
 
     private static readonly DateTimeOffset DumpedAt = DateTimeOffset.FromUnixTimeMilliseconds(1_799_148_519_739);
 
-    private static readonly DateTimeOffset SecondDumpedAt = DateTimeOffset.FromUnixTimeSeconds(1_799_438_118);
-
     private readonly int _redisPort = Ports.Next();
     private TestServer _server = null!;
 
@@ -68,11 +66,14 @@ public sealed class ReleasedDumpTests : IAsyncLifetime
             .ShouldBe(["hash type=hash ttl=1h", "large ttl=1h tags=big"]);
     }
 
-    [Fact]
-    public async Task The_dump_of_the_second_release_keeps_its_entries_and_the_empty_key()
+    [Theory]
+    [InlineData("version-1-0.2.0.dump", 1_799_438_118)]
+    [InlineData("version-1-0.3.0.dump", 1_799_548_470)]
+    public async Task The_dump_of_a_later_release_keeps_its_entries_and_the_empty_key(string name, long dumpedAt)
     {
-        string file = Path.Combine(AppContext.BaseDirectory, "released", "version-1-0.2.0.dump");
-        var cli = new TestCli(_server.Address) { Time = new FakeTimeProvider(SecondDumpedAt) };
+        string file = Path.Combine(AppContext.BaseDirectory, "released", name);
+        var time = new FakeTimeProvider(DateTimeOffset.FromUnixTimeSeconds(dumpedAt));
+        var cli = new TestCli(_server.Address) { Time = time };
 
         (await cli.RunAsync("load", file, "--json")).ShouldSucceed();
 
