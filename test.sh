@@ -23,7 +23,9 @@ Usage: ./test.sh [TIER] [PROJECT] [--filter TEXT] [OPTION...]
   OPTION...      passed to xUnit, such as -showLiveOutput or -stopOnFail
 
 "tests/setup.sh TIER" installs the programs that a tier needs. The logs in
-artifacts/test-results have the time of every test class.
+artifacts/test-results have the time of every test class, and name the tests
+that are too slow for their tier. With PINYON_SHARD=2/3, only the second of
+every three projects runs.
 TEXT
 }
 
@@ -42,6 +44,12 @@ list_runs() {
         echo "${folder#tests/}"
         [[ $PINYON_TIER/$folder != all/tests/Pinyon.Cluster.Tests ]] || echo Pinyon.Cluster.Tests-native
     done
+}
+
+# Keeps the runs of the shard that PINYON_SHARD names, so that several machines can share a tier.
+select_shard() {
+    local shard=${PINYON_SHARD:-1/1}
+    awk -v number="${shard%/*}" -v count="${shard#*/}" '(NR - 1) % count == number - 1'
 }
 
 # Prints xUnit's options for the tests of a run. A test that has several tiers belongs to the slowest one.
@@ -191,11 +199,13 @@ options=("$@")
 [[ " ${options[*]}" != *" --"* ]] || fail "unknown or misplaced option in \"$*\"; see ./test.sh --help"
 [[ -z $resumes || -z ${options[*]} ]] || fail "--resume takes no further options"
 
-runs=($(list_runs))
+[[ ${PINYON_SHARD:-1/1} =~ ^([1-9])/([1-9])$ ]] && ((BASH_REMATCH[1] <= BASH_REMATCH[2])) ||
+    fail "PINYON_SHARD must be a number and a count below ten, such as 2/3"
+runs=($(list_runs | select_shard))
 ((${#runs[@]} > 0)) || fail "no test project has \"$project\" in its name; see the folders in tests"
 ! command -v chrt >/dev/null || idle="chrt --idle 0"
-hidden_lines='^$'
-[[ $PINYON_TIER != fast || -n $filter ]] || hidden_lines='^ok |^$'
+hidden_lines='^slow |^$'
+[[ $PINYON_TIER != fast || -n $filter ]] || hidden_lines='^ok |^slow |^$'
 
 # A class of which only some tests have run must not count as passed when the tier is resumed.
 results=artifacts/test-results/$PINYON_TIER
@@ -218,6 +228,12 @@ for run in "${runs[@]}"; do
 done
 total=$(add_up "${logs[@]}")
 echo
+slow_tests=$(cat "${logs[@]}" | grep -c '^slow ' || true)
+if ((slow_tests > 0)); then
+    echo "The logs in $results name $slow_tests tests that are too slow for their tier. The slowest are:"
+    grep -h '^slow ' "${logs[@]}" | sort -k 2,2nr | sed -n 1,10p | cut -c 1-200
+    echo
+fi
 grep -h -A 3 ' \[FAIL\]' "${logs[@]}" | cut -c 1-200 | head -40 || true
 grep -h '^FAILED ' "${logs[@]}" || true
 [[ $total == *", 0 skipped" ]] || echo "The .trx files in $results give the reason for each skipped test."

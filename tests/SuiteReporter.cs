@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Xunit.Runner.Common;
 using Xunit.Sdk;
 
@@ -7,7 +8,7 @@ namespace Pinyon.TestKit;
 
 /// <summary>
 /// Prints failures, and one line with the result and the time of each test class. test.sh adds up these lines, and
-/// reads them to resume a run.
+/// reads them to resume a run. At the end, prints the tests that were too slow for their tier.
 /// </summary>
 /// <example><c>ok        12.3 s  Cluster.Tests.FailoverTests: 8 passed</c></example>
 internal sealed class SuiteReporter : IRunnerReporter
@@ -34,10 +35,14 @@ internal sealed class SuiteReporter : IRunnerReporter
     private sealed class Handler(IRunnerLogger logger) : QuietReporterMessageHandler(logger)
     {
         private readonly Dictionary<string, ITestClassStarting> _running = [];
+        private readonly SlowTestList _slowTests = new(Environment.GetEnvironmentVariable("PINYON_TIER"));
 
         public override bool OnMessage(IMessageSinkMessage message)
         {
             HangDetector.OnMessage(message);
+            if (message is ITestStarting test) _slowTests.Start(test.TestUniqueID, test.TestDisplayName, test.Traits);
+            if (message is ITestFinished end) _slowTests.Finish(end.TestUniqueID, end.ExecutionTime);
+            if (message is ITestAssemblyFinished) _slowTests.Describe().ForEach(Logger.LogRaw);
             return base.OnMessage(message);
         }
 
@@ -66,4 +71,36 @@ internal sealed class SuiteReporter : IRunnerReporter
             Logger.LogRaw($"{result,-7} {seconds,6:0.0} s  {name}: {counts}");
         }
     }
+}
+
+/// <summary>Collects the tests that took longer than their tier allows. A slow test does not fail.</summary>
+/// <param name="runningTier">The tier that runs. The tiers all and release have more rounds, and so no limits.</param>
+/// <example><c>slow       1.2 s  Pinyon.Tests.BatchTests.A_batch_is_split (limit 0.5 s)</c></example>
+internal sealed class SlowTestList(string? runningTier)
+{
+    private const decimal MaxFastSeconds = 0.5m;
+    private const decimal MaxIntegrationSeconds = 10;
+
+    private readonly ConcurrentDictionary<string, (string Name, decimal Limit)> _running = [];
+    private readonly ConcurrentQueue<(string Name, decimal Limit, decimal Seconds)> _slow = [];
+
+    public void Start(string id, string name, IReadOnlyDictionary<string, IReadOnlyCollection<string>> traits)
+    {
+        IReadOnlyCollection<string> tiers = traits.GetValueOrDefault("Tier", []);
+        if (runningTier is "all" or "release" || tiers.Any(tier => tier is "full" or "release")) return;
+        _running[id] = (name, tiers.Count == 0 ? MaxFastSeconds : MaxIntegrationSeconds);
+    }
+
+    public void Finish(string id, decimal seconds)
+    {
+        if (!_running.TryRemove(id, out (string Name, decimal Limit) test)) return;
+        if (seconds > test.Limit) _slow.Enqueue((test.Name, test.Limit, seconds));
+    }
+
+    /// <summary>Returns one line for each slow test, with the slowest first.</summary>
+    public List<string> Describe() =>
+    [
+        .. _slow.OrderByDescending(test => test.Seconds)
+            .Select(test => $"slow    {test.Seconds,6:0.0} s  {test.Name} (limit {test.Limit} s)"),
+    ];
 }

@@ -16,10 +16,11 @@ env:
   NuGetAudit: "true" # fails the restore if a direct or transitive package has a known vulnerability
 
 jobs:
-  test:
-    name: Format, analyzers, fast and integration tests
+  # Together, the first three jobs do what .ci/run does on one machine.
+  checks:
+    name: Format, linters, analyzers and packing
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
         with:
@@ -31,11 +32,33 @@ jobs:
         with:
           node-version-file: package.json
       - uses: mamba-org/setup-micromamba@v3
-      - run: .ci/run
+      - run: .ci/run checks
+
+  integration:
+    name: Integration tests (${{ matrix.shard }} of 3)
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-dotnet@v6
+        with:
+          global-json-file: global.json
+      - uses: actions/setup-node@v7
+        with:
+          node-version-file: package.json
+      - uses: mamba-org/setup-micromamba@v3
+      - run: tests/setup.sh integration
+      - run: ./test.sh integration
+        env:
+          PINYON_SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
-          name: test-results
+          name: test-results-integration-${{ matrix.shard }}
           path: artifacts/test-results
 
   platforms:
@@ -43,7 +66,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        runner: [windows-2025, macos-15, ubuntu-24.04-arm]
+        runner: [ubuntu-24.04, windows-2025, macos-15, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     steps:
