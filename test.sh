@@ -31,10 +31,20 @@ TEXT
 
 fail() { echo "test.sh: $*" >&2 && exit 2; }
 
+# These classes mostly wait for polls and leases. Each needs a process to itself, and starts its own databases.
+readonly waiting_project=Pinyon.EntityFrameworkCore.Tests
+readonly waiting_classes="DatabaseDiscoveryTests ListenerTests SideConnectionTests"
+
+# Usage: list_waiting_classes PROJECT
+list_waiting_classes() {
+    [[ $1 != "$waiting_project" || ! $PINYON_TIER =~ integration|all || -n $filter ]] || echo "$waiting_classes"
+}
+
 # A run is one process that executes the tests of one project. Its name is that of the project, such as Pinyon.Tests.
 # In the tier "all", the run Pinyon.Cluster.Tests-native takes the tests with [Trait("Program", "native")].
+# In the tiers "integration" and "all", each of the waiting classes has a run, named PROJECT-CLASS.
 list_runs() {
-    local folder
+    local folder class
     if [[ $PINYON_TIER == fast && -z $project$filter ]]; then
         sed -n 's|.*"tests/\(.*\)/.*|\1|p' tests/Fast.slnf
         return
@@ -43,17 +53,23 @@ list_runs() {
         [[ $folder == *.Tests ]] || continue
         echo "${folder#tests/}"
         [[ $PINYON_TIER/$folder != all/tests/Pinyon.Cluster.Tests ]] || echo Pinyon.Cluster.Tests-native
+        for class in $(list_waiting_classes "${folder#tests/}"); do echo "${folder#tests/}-$class"; done
     done
 }
 
 # Keeps the runs of the shard that PINYON_SHARD names, so that several machines can share a tier.
 select_shard() {
     local shard=${PINYON_SHARD:-1/1}
-    awk -v number="${shard%/*}" -v count="${shard#*/}" '(NR - 1) % count == number - 1'
+    awk -F - -v number="${shard%/*}" -v count="${shard#*/}" '
+        $1 != project { project = $1; position++ }
+        (position - 1) % count == number - 1'
 }
 
 # Prints xUnit's options for the tests of a run. A test that has several tiers belongs to the slowest one.
 select_tests() {
+    local class
+    for class in $(list_waiting_classes "$1"); do echo -class- "$1.$class"; done
+    [[ $1 != "$waiting_project"-* ]] || echo -class "${1/-/.}"
     case $PINYON_TIER/$1 in
         all/*-native) echo -trait Program=native ;;
         all/*) echo -trait- Program=native ;;
@@ -70,7 +86,7 @@ select_tests() {
 # Usage: run_tests RUN
 # Appends the output to the run's log, and leaves out the classes that the log lists as passed.
 run_tests() {
-    local project=${1%-native} log=$results/$1.log started=$SECONDS code=0
+    local project=${1%-*} log=$results/$1.log started=$SECONDS code=0
     local arguments=($(select_tests "$1") $(awk -F '[ :]+' '/^ok / { print "-class- Pinyon." $4 }' "$log"))
     [[ -z $filter ]] || arguments+=(-method "*$filter*")
 
@@ -114,7 +130,7 @@ start_log() {
 
 # Without profile-guided optimization, the compiler needs a fifth less processor time.
 build() {
-    local target=Pinyon.slnx projects=($(printf '%s\n' "${runs[@]%-native}" | uniq))
+    local target=Pinyon.slnx projects=($(printf '%s\n' "${runs[@]%-*}" | uniq))
     if ((${#projects[@]} == 1)); then
         target=tests/${projects[0]}
     elif [[ $PINYON_TIER == fast && -z $project$filter ]]; then
@@ -144,11 +160,12 @@ run_fast_tier() {
 # Tests with real processes are sensitive to load, so their projects run one at a time. They mostly wait, and work that
 # has no real timeouts uses the processor time that they leave.
 run_slow_tier() {
-    local run background=() processes=() native_build
+    local run background=() processes=() waiting=() native_build
     for run in "${runs[@]}"; do
         case $run in
             Pinyon.Simulation.Tests | Pinyon.Store.Tests) background+=("$run") ;;
             *-native) start $idle ./build.sh native &>"$results/native-build.txt" && native_build=$! ;;
+            "$waiting_project"-*) waiting+=("$run") ;;
             *) processes+=("$run") ;;
         esac
     done
@@ -157,6 +174,7 @@ run_slow_tier() {
     if [[ ! ${processes[*]} =~ Cluster|Etcd|Hostile ]] || precompile; then
         run_in_turn "${processes[@]}"
     fi
+    run_side_by_side "${waiting[@]}"
     [[ -z $native_build ]] || run_native "$native_build"
     wait
 }
@@ -164,6 +182,12 @@ run_slow_tier() {
 run_in_turn() {
     local run
     for run in "$@"; do run_tests "$run"; done
+}
+
+run_side_by_side() {
+    local run id ids=()
+    for run in "$@"; do start run_tests "$run" && ids+=($!); done
+    for id in "${ids[@]}"; do wait "$id" || true; done
 }
 
 precompile() {
