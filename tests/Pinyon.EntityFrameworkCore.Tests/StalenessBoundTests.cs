@@ -175,12 +175,12 @@ public sealed class StalenessBoundTests(Databases databases) : IClassFixture<Dat
     }
 
     [Fact]
-    public async Task An_entry_of_the_previous_release_that_depends_on_a_table_is_loaded_again()
+    public async Task An_entry_of_the_first_release_that_depends_on_a_table_is_loaded_again()
     {
         await using Shop shop = await StartAsync();
         CacheGroup group = shop.Get<PinyonNode>().GetGroup("hybrid");
 
-        // The previous release stores the tags of a query, and nothing else about it.
+        // Release 0.1.0 stores the tags of a query, and nothing else about it.
         await shop.Get<PinyonHybridCache>().SetAsync("price:1", 5, tags: ["xx:main"]);
         byte[] payload = (await group.GetAsync("price:1"))!.Value.Bytes.ToArray();
         "db:main"u8.CopyTo(payload.AsSpan(payload.AsSpan().IndexOf("xx:main"u8)));

@@ -40,8 +40,8 @@ internal sealed class TypeShape
     public string? LoadedMediaType { get; }
 
     /// <summary>
-    /// The content type of a typed group's written entry, or null like <see cref="Text"/>. It differs from that of a
-    /// loaded entry, whose life a rolling upgrade may shorten.
+    /// The content type of a typed group's written entry, or null like <see cref="Text"/>. Readers accept both forms,
+    /// because released versions have stored both.
     /// </summary>
     public string? WrittenMediaType { get; }
 
