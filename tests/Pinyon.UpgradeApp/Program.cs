@@ -37,18 +37,12 @@ app.UseSession();
 app.MapPinyonHealth();
 app.MapGet("/members", (PinyonNode node) => node.Members.Length);
 
-// No code removes a row's entry or page. Only the commit invalidates them.
+// No code removes a row's entry, page or item. Only the commit invalidates them.
 app.MapPut("/rows/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/rows/{key}", GetRowAsync);
 app.MapPut("/pages/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/pages/{key}", GetRowAsync).CacheOutput(policy => policy.Expire(lifetime));
-
-// The previous release does not track the queries of a loader, so its applications remove the key themselves.
-app.MapPut("/items/{key}/{number:int}", async (string key, int number, ITypedGroup<Item> items) =>
-{
-    await SaveRowAsync(key, number);
-    await items.RemoveAsync(key);
-});
+app.MapPut("/items/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/items/{key}", async (string key, ITypedGroup<Item> items) => (await items.GetAsync(key))?.Number);
 
 app.MapPut("/notes/{key}/{number:int}", async (string key, int number, ITypedGroup<Note> notes) =>
@@ -60,13 +54,11 @@ app.MapPut("/objects/{key}/{number:int}", (string key, int number, HybridCache c
 app.MapGet("/objects/{key}", async (string key, PinyonHybridCache cache) =>
     (await cache.TryGetAsync<Note>(key)).Value?.Number);
 
-// These texts are long enough to be compressed. POST stores one only after a miss.
+// These texts are long enough to be compressed.
 app.MapPut("/texts/{key}/{number:int}", (string key, int number, HybridCache cache) =>
     cache.SetAsync(key, $"{number,5000}"));
-app.MapPost("/texts/{key}/{number:int}", async (string key, int number, HybridCache cache) =>
-    (await cache.GetOrCreateAsync(key, _ => ValueTask.FromResult($"{number,5000}"))).Trim());
 app.MapGet("/texts/{key}", async (string key, PinyonHybridCache cache) =>
-    (await cache.TryGetAsync<string>(key)).Value?.Trim() ?? "miss");
+    (await cache.TryGetAsync<string>(key)).Value?.Trim());
 
 app.MapPut("/bytes/{key}/{number:int}", (string key, int number, IDistributedCache cache) =>
     cache.SetAsync(key, JsonSerializer.SerializeToUtf8Bytes(number), new() { SlidingExpiration = lifetime }));

@@ -24,48 +24,18 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
     [Fact]
     public Task A_roll_to_the_working_tree_and_back_fails_no_request_and_serves_nothing_stale()
     {
-        string[] routes = ["rows", "pages", "items", "notes", "objects", "bytes", "sessions"];
+        string[] routes = ["rows", "pages", "items", "notes", "objects", "texts", "bytes", "sessions"];
         return new RollingUpgrade<Instance>(_instances, [.. routes.Select(CreateKind)])
             .RunAsync([previous.Build, Build.WorkingTree, previous.Build], afterRestart: ShouldAllCacheAsync);
     }
 
     [Fact]
-    public async Task The_working_tree_reads_Brotli_and_the_previous_release_takes_Zstandard_for_a_miss()
-    {
-        Instance old = _instances[0];
-        Instance current = _instances[1];
-        await Task.WhenAll(old.StartAsync(previous.Build), current.StartAsync(Build.WorkingTree));
-        await Task.WhenAll(old.SeesAsync(2), current.SeesAsync(2));
-
-        // With this many keys, each build owns some.
-        foreach (string key in Enumerable.Range(0, 20).Select(number => $"key{number}"))
-        {
-            await SendAsync(old, $"PUT /texts/{key}/1", key);
-            await ShouldReadAsync(key, "1", "1");
-
-            await SendAsync(current, $"PUT /texts/{key}/2", key);
-            await ShouldReadAsync(key, "miss", "2");
-
-            (await SendAsync(old, $"POST /texts/{key}/3", key)).Text.ShouldBe("3");
-            await ShouldReadAsync(key, "3", "3");
-        }
-
-        async Task ShouldReadAsync(string key, string atOld, string atCurrent)
-        {
-            (await SendAsync(old, $"GET /texts/{key}", key)).Text.ShouldBe(atOld);
-            (await SendAsync(current, $"GET /texts/{key}", key)).Text.ShouldBe(atCurrent);
-        }
-    }
-
-    [Fact]
-    public async Task A_row_that_the_previous_release_has_loaded_for_good_expires_after_the_upgrade()
+    public async Task A_row_that_the_previous_release_has_loaded_follows_the_database_after_the_upgrade()
     {
         Instance old = _instances[0];
         Instance current = _instances[1];
         await old.StartAsync(previous.Build);
-
-        // This route does not remove the item's key, so the load that follows is marked as one.
-        await SendAsync(old, "PUT /rows/row/1", "row");
+        await SendAsync(old, "PUT /items/row/1", "row");
         (await SendAsync(old, "GET /items/row", "row")).Text.ShouldBe("1");
         await RunSqlAsync("""UPDATE "Items" SET "Number" = 2""");
 
@@ -74,13 +44,14 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
         await old.StopAsync();
 
         await Wait.UntilAsync(async () => (await SendAsync(current, "GET /items/row", "row")).Text == "2");
-        await SendAsync(current, "PUT /rows/row/3", "row");
+        await SendAsync(current, "PUT /items/row/3", "row");
         (await SendAsync(current, "GET /items/row", "row")).Text.ShouldBe("3");
     }
 
     [Theory]
     [InlineData("members-postgresql.sql")]
     [InlineData("members-postgresql-0.2.0.sql")]
+    [InlineData("members-postgresql-0.3.0.sql")]
     public async Task Instances_form_a_cluster_through_a_released_table_and_delete_its_expired_row(string file)
     {
         string sample = Path.Combine(AppContext.BaseDirectory, "released", file);
