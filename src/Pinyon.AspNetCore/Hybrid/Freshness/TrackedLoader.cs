@@ -21,6 +21,13 @@ namespace Pinyon.AspNetCore.Hybrid.Freshness;
 /// <param name="name">The group's name.</param>
 internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, string name)
 {
+    private static readonly DependencyNotice UnseenSource = new(
+        NoticeEffect.ShortLives,
+        "unseen_source",
+        "Pinyon saw neither a query nor an HTTP request while the loader ran, so its value may stem from rows whose "
+        + "changes would not invalidate it. Pass the loader's context to AddEntityFrameworkCore. If the value does not "
+        + "stem from the database, set the group's TimeToLive or IgnoreDependencies.");
+
     // Resolved on first use, because the node is created from the options of which this loader is a part.
     private CacheGroup Group => field ??= services.GetPinyonNode(nodeKey).GetGroup(name);
 
@@ -31,7 +38,7 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
         var reads = new EntryDependencies(cache: this, Freshness);
         using var running = FactoryScope.Enter(cache: this, keys: [], reads);
         LoadResult result = await loader(key, context, cancellationToken);
-        return Limit(result, Combine(reads, key));
+        return Limit([result], reads, key)[0];
     };
 
     public BatchCacheLoader Wrap(BatchCacheLoader loader) => async (keys, context, cancellationToken) =>
@@ -39,16 +46,24 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
         var reads = new EntryDependencies(cache: this, Freshness);
         using var running = FactoryScope.Enter(cache: this, keys: [], reads);
         IReadOnlyList<LoadResult>? results = await loader(keys, context, cancellationToken);
-        Dependency dependency = Combine(reads, keys[0]);
-        return [.. (results ?? []).Take(keys.Count + 1).Select(result => Limit(result, dependency))];
+        return Limit([.. (results ?? []).Take(keys.Count + 1)], reads, keys[0]);
     };
 
-    private Dependency Combine(EntryDependencies reads, in CacheKey key)
+    private LoadResult[] Limit(LoadResult[] results, EntryDependencies reads, in CacheKey key)
     {
-        Dependency all = reads.Combine();
+        // The doubt about an unseen source applies only to the values for which nobody has chosen a lifetime.
+        Dependency seen = reads.Combine();
+        Dependency all = results.Any(HasDefaultLifetime) && reads.FindUnseenSource() is { } unseen
+            ? seen.LimitedBy(unseen with { Notice = UnseenSource })
+            : seen;
         if (all.Notice is { } notice) services.GetRequiredService<DependencyReporter>().Report($"{name}/{key}", notice);
-        return all with { ExpiresAt = Math.Min(all.ExpiresAt, Freshness.GetServedUntil(all.Reads, reads.Now)) };
+        return Array.ConvertAll(results, result => Limit(result, HasDefaultLifetime(result) ? all : seen));
     }
+
+    // A "not found" always has a lifetime of its own.
+    private bool HasDefaultLifetime(LoadResult? result) =>
+        result is { IsFailure: false, IsCacheable: true, Status: not LoadStatus.NotFound, TimeToLive: null }
+        && Group.Api.Options is { TimeToLive: null, RefreshAfter: null };
 
     private LoadResult Limit(LoadResult result, in Dependency dependency)
     {
@@ -57,9 +72,11 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
         if (dependency.IsUnshareable) return result with { IsPrivate = true };
 
         result = result with { Tags = TagList.Fit([.. result.Tags, .. dependency.Tags]) };
-        if (dependency.ExpiresAt == long.MaxValue) return result;
+        long now = Freshness.Clock.Now;
+        long expiresAt = Math.Min(dependency.ExpiresAt, Freshness.GetServedUntil(dependency.Reads, now));
+        if (expiresAt == long.MaxValue) return result;
 
-        var limit = TimeSpan.FromMilliseconds(dependency.ExpiresAt - Freshness.Clock.Now);
+        var limit = TimeSpan.FromMilliseconds(expiresAt - now);
         if (limit <= TimeSpan.Zero) return result with { IsCacheable = false };
 
         GroupOptions group = Group.Api.Options;
