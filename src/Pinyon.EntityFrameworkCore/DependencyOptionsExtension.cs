@@ -12,6 +12,7 @@ using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Contexts;
 using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Entities;
+using Pinyon.EntityFrameworkCore.Filters;
 using Pinyon.EntityFrameworkCore.Queries;
 
 namespace Pinyon.EntityFrameworkCore;
@@ -67,6 +68,8 @@ internal sealed class DependencyOptionsExtension(
             new GuardedQueryContextFactory(inner, GetContext(provider)));
         Decorate<IConcurrencyDetector>(services, static (inner, provider) =>
             new GuardedConcurrencyDetector(inner, GetContext(provider)));
+        Decorate<IQueryTranslationPreprocessorFactory>(services, static (inner, provider) =>
+            new QueryFilterGuard(inner, provider.GetRequiredService<QueryTranslationPreprocessorDependencies>()));
         if (_provider is not RelationalOptionsExtension)
         {
             Decorate<IQueryContextFactory>(services, static (inner, _) => new UnobservedQueryDetector(inner));

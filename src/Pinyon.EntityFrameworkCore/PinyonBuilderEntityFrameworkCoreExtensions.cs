@@ -18,6 +18,7 @@ using Pinyon.EntityFrameworkCore.Contexts;
 using Pinyon.EntityFrameworkCore.Counters;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Entities;
+using Pinyon.EntityFrameworkCore.Filters;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon;
@@ -44,7 +45,9 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
     /// <returns>The same builder, for chaining.</returns>
     /// <remarks>
     /// This turns on <see cref="PinyonHybridCacheOptions.TrackDependencies"/> for all caches of the application. The
-    /// application fails to start if it registers no cache, or does not register the context.
+    /// application fails to start if it registers no cache, or does not register the context. A load fails if a query
+    /// filter reads a value from its context, unless its group sets
+    /// <see cref="GroupOptions.LoaderHandlesQueryFilters"/>.
     /// </remarks>
     /// <example>
     /// <code>
@@ -79,6 +82,7 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
             new ConfigureNamedOptions<PinyonHybridCacheOptions>(name: null, cache => cache.TrackDependencies = true)));
 
         services.PostConfigureAll<PinyonOptions>(AnnounceTrackingCaches);
+        services.PostConfigureAll<PinyonOptions>(ModelFilterGuard.Start);
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IPostConfigureOptions<PinyonOptions>, TrackedLoader.Installer>());
         services.AddSingleton(new InvalidatedCluster(builder.Key));

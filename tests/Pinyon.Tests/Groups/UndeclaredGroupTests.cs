@@ -213,7 +213,10 @@ public sealed class UndeclaredGroupTests
     public void Exchanged_settings_cover_every_shared_option_and_tolerate_invalid_values()
     {
         string[] local =
-            [nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader), nameof(GroupOptions.IgnoreDependencies)];
+        [
+            nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader), nameof(GroupOptions.IgnoreDependencies),
+            nameof(GroupOptions.LoaderHandlesQueryFilters),
+        ];
         GroupSettings.Compared.Select(setting => setting.Name).Concat(local)
             .ShouldBe(typeof(GroupOptions).GetProperties().Select(property => property.Name), ignoreOrder: true);
 

@@ -1,5 +1,6 @@
 using System.Data.Common;
 using System.Transactions;
+using Pinyon.Context;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -32,6 +33,9 @@ internal sealed class FactoryCaller(long calledAt)
 
     /// <summary>The caller of the factory that has made this call, or null if no factory has made it.</summary>
     public FactoryCaller? Parent { get; } = FactoryScope.CurrentCaller;
+
+    /// <summary>The load that has made this call, or the call of an enclosing factory. It may have ended.</summary>
+    public GuardedLoad? Load { get; } = GuardedLoad.Running ?? FactoryScope.CurrentCaller?.Load;
 
     /// <summary>The transaction of the <see cref="TransactionScope"/> around the call, or null.</summary>
     public Transaction? AmbientTransaction { get; } = FindAmbientTransaction();

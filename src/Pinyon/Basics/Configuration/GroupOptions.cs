@@ -71,6 +71,14 @@ public sealed class GroupOptions
     public bool IgnoreDependencies { get; set; }
 
     /// <summary>
+    /// Whether the loader itself sets the values that EF Core's query filters read from their context, such as a
+    /// tenant, or needs none of them. The default is false: with <c>AddEntityFrameworkCore</c>, a load fails if a query
+    /// filter reads a value other than a Boolean, because a loader runs without its caller's request.
+    /// </summary>
+    /// <remarks>Make the tenant a part of the key, and set it in the loader before the context is created.</remarks>
+    public bool LoaderHandlesQueryFilters { get; set; }
+
+    /// <summary>
     /// The time to live of entries that do not specify their own. The default is null: written entries stay until they
     /// are evicted, and loaded values live for one minute, unless <see cref="RefreshAfter"/> is set. An object that is
     /// written to a typed group with a loader counts as loaded.

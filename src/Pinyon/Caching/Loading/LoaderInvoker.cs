@@ -101,12 +101,14 @@ internal sealed class LoaderInvoker(
                 foreach (Flight flight in flights) log.LogLoad(options.Name, flight.Key.Bytes.Span);
             }
 
+            using var guard = GuardedLoad.Begin(options);
             results = options.Loader is { } loader && flights.Count == 1
                 ? [Validate(await loader(flights[0].Key, context, cancellationToken), context)]
                 : ValidateBatch(
                     flights,
                     context,
                     await options.BatchLoader!([.. flights.Select(flight => flight.Key)], context, cancellationToken));
+            guard?.ThrowIfRefused();
         }
         catch (Exception exception)
         {

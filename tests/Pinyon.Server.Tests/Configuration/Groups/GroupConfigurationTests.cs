@@ -13,6 +13,7 @@ public sealed class GroupConfigurationTests
             [
                 nameof(GroupOptions.Name), nameof(GroupOptions.Loader), nameof(GroupOptions.BatchLoader),
                 nameof(GroupOptions.OriginVersion), nameof(GroupOptions.IgnoreDependencies),
+                nameof(GroupOptions.LoaderHandlesQueryFilters),
             ]);
 
     [Fact]
