@@ -184,9 +184,9 @@ public sealed class QueryFilterGuardTests
         await using Billing billing = await Billing.StartAsync(pinyon =>
         {
             pinyon.Services.AddSingleton<TimeProvider>(clock);
-            pinyon.AddGroup(Group, async (string _, Billing application, PinyonHybridCache cache, CancellationToken _) =>
+            pinyon.AddGroup(Group, async (string _, Billing app, PinyonHybridCache cache, CancellationToken token) =>
             {
-                int count = await cache.GetOrCreateAsync("tenant:1", _ => RefreshAsync(application), eager);
+                int count = await cache.GetOrCreateAsync("tenant:1", _ => RefreshAsync(app), eager, tags: null, token);
                 await started.Task;
                 return $"{count}";
             });
@@ -266,7 +266,8 @@ public sealed class QueryFilterGuardTests
             case "typed" or "ignores dependencies":
                 pinyon.AddGroup(
                     name,
-                    async (string _, AmbientContext db, CancellationToken _) => $"{await db.Invoices.CountAsync()}",
+                    async (string _, AmbientContext db, CancellationToken token) =>
+                        $"{await db.Invoices.CountAsync(token)}",
                     group => group.IgnoreDependencies = way is not "typed");
                 break;
             case "typed class":
