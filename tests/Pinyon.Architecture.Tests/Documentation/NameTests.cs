@@ -42,6 +42,7 @@ public sealed partial class NameTests
         "ExcludeForeignKeyFromMigrations", "Microsoft.EntityFrameworkCore.Sqlite", "pg_locks", "pg_read_all_stats",
         "Microsoft.EntityFrameworkCore.SqlServer", "UseSqlServer", "Timeout.InfiniteTimeSpan",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
+        "IQueryTranslationPreprocessorFactory", "IHttpContextAccessor",
 
         // The environment's proxy settings
         "http_proxy", "https_proxy", "no_proxy",
