@@ -33,7 +33,8 @@ internal static class ShortLifeNotices
         "long_transaction",
         "A session has been busy for more than four seconds, and PostgreSQL does not publish the counts of its earlier "
         + "commits until it is idle. Old entries are hits again afterwards. Find the session in pg_stat_activity. To "
-        + "keep the hits meanwhile, call AddPostgreSqlListener, or run long reports on a standby.");
+        + "keep the hits meanwhile, call AddPostgreSqlListener, or run long reports on a standby. Continuous short "
+        + "queries of another role look the same, unless this application's role has pg_read_all_stats.");
 
     public static DependencyNotice ForeignWrites { get; } = Create(
         "foreign_writes",
