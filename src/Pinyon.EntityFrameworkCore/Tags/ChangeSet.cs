@@ -141,7 +141,9 @@ internal sealed class ChangeSet(string database)
             if (table.HasSkippedRead) tags.Add(names.AnyValue(name));
         }
 
-        return [.. tags];
+        // An entry can have these tags in place of the rows and values that it has inherited, so they are removed last.
+        HashSet<string> anyRows = new(_tables.Keys.Select(names.AnyRow), StringComparer.Ordinal);
+        return [.. tags.OrderBy(anyRows.Contains)];
     }
 
     /// <summary>Returns a hash of the tags of each table, or that of the database's tag if it replaces them.</summary>

@@ -3,9 +3,14 @@ using Pinyon.Invalidation;
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
-/// The one way in which caches and commits remove tags. It uses a single round trip for all groups if the cluster is
-/// healthy. Otherwise it removes the tags from each group after the groups from whose values that one is built.
+/// The one way in which caches and commits remove tags. If the cluster is healthy, it removes each portion of the tags
+/// from all groups in one round trip. Otherwise it removes the remaining tags from each group after the groups from
+/// whose values that one is built.
 /// </summary>
+/// <remarks>
+/// A value that is built between two portions can read an old value, but then inherits the tag by which a later portion
+/// removes both. A tag that can replace inherited tags must therefore follow those tags in the list.
+/// </remarks>
 /// <param name="entries">The groups of entries.</param>
 /// <param name="pages">The groups of pages, which may have been built from all other values.</param>
 internal sealed class TagRemover(CacheGroup[] entries, CacheGroup[] pages)
@@ -20,10 +25,17 @@ internal sealed class TagRemover(CacheGroup[] entries, CacheGroup[] pages)
     {
         RemovalReplayer[] all = [.. entries.Union(Loaded).Union(pages).Select(static group => group.Api.Removals)];
         if (all is not [var first, .. var others]) return;
-        if (await first.TryRemoveAtOnceAsync(tags, others, cancellationToken)) return;
 
-        Task values = RemoveValuesAsync(tags, cancellationToken);
-        IEnumerable<Task> built = pages.Select(group => new DependentPages(group).RemoveAfterAsync(values, tags));
+        int removed = 0;
+        foreach (string[] portion in tags.Chunk(TagRemovalBatcher.MaxBatchTags))
+        {
+            if (!await first.TryRemoveAtOnceAsync(portion, others, cancellationToken)) break;
+            removed += portion.Length;
+        }
+
+        if (tags[removed..] is not [_, ..] rest) return;
+        Task values = RemoveValuesAsync(rest, cancellationToken);
+        IEnumerable<Task> built = pages.Select(group => new DependentPages(group).RemoveAfterAsync(values, rest));
         await Task.WhenAll([values, .. built]);
     }
 
