@@ -193,16 +193,16 @@ public sealed class PreciseInvalidationTests
         var abandoned = new PeerItem("other") { Detail = new UpcomingRemoval(Id: 0, IsPrefix: false) };
         for (ulong id = 1; id <= RemovalFilter.MaxAnnounced; id++)
         {
-            invalidator.Announce(abandoned with { Detail = new UpcomingRemoval(id, IsPrefix: false) });
+            invalidator.Announce(abandoned with { Detail = new UpcomingRemoval(id, IsPrefix: false) }, sentAt: 0);
         }
 
-        invalidator.Announce(abandoned).ShouldBe(PeerStatus.NotFound);
+        invalidator.Announce(abandoned, sentAt: 0).ShouldBe(PeerStatus.NotFound);
 
         await cluster.On('a').RemoveByTagAsync("gone:");
 
         await ShouldHaveAsync(cluster, Removed, null);
         await cluster.PassAsync(41_000);
-        invalidator.Announce(abandoned).ShouldBe(PeerStatus.Ok);
+        invalidator.Announce(abandoned, sentAt: 0).ShouldBe(PeerStatus.Ok);
     });
 
     [Theory]

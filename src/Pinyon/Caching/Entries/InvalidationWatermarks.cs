@@ -68,7 +68,8 @@ internal sealed class InvalidationWatermarks
     public InvalidationWatermarks(long bytes) => SetBudget(bytes);
 
     /// <summary>
-    /// Occurs just before watermarks are forgotten. A cache that holds entries outside the store must check them now.
+    /// Occurs just before watermarks, or announcements of removals, are forgotten. A cache that holds entries outside
+    /// the store must check them now.
     /// </summary>
     public event EventHandler? Forgetting;
 
@@ -301,6 +302,15 @@ internal sealed class InvalidationWatermarks
             _lowestRecent = ulong.MaxValue;
             return new ForgottenWatermarks(version, _raiseCount, clock.Next());
         }
+    }
+
+    /// <summary>Raises <see cref="Forgetting"/>, so that caches outside the store check their entries.</summary>
+    /// <returns>A <see cref="RaiseCount"/> that no earlier check has seen.</returns>
+    public long CheckLocalCopies()
+    {
+        long raiseCount = Interlocked.Increment(ref _raiseCount);
+        Forgetting?.Invoke(this, EventArgs.Empty);
+        return raiseCount;
     }
 
     /// <summary>

@@ -120,11 +120,24 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         MemoryBudget permits = localGroup.Invalidator.BroadcastPermits;
         if (!await permits.WaitAsync(1, PermitTimeout, CancellationToken.None)) throw CreateBusyException();
 
+        InterruptedRemovals interrupted = localGroup.Invalidator.Interrupted;
+        ulong[] names = [StableHash.Of(item.Key.Bytes.Span), .. furtherTags];
+        ulong startedAt = node.Clock.Next();
+        ulong id = startedAt ^ StableHash.OfName(views.Current.Self.Name);
+        bool reachesOthers = !RemovalAnnouncer.ConcernsAllEntries(operation, item.Key)
+            && views.Current.Links.Any(static link => link.State is not LinkState.Down);
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
-            await RunAsync(operation, item, furtherTags, timeout, preparedId: null);
+            PeerRequest secondRound = await RunAsync(operation, item, furtherTags, timeout, id);
+            ulong[] repeatedIds = interrupted.TakeRepeated(operation, names, startedAt);
+            await Task.WhenAll(repeatedIds.Select(repeatedId => EndAnnouncementAsync(repeatedId, secondRound)));
             return true;
+        }
+        catch (CacheException) when (reachesOthers)
+        {
+            interrupted.Add(id, operation, names, node.Clock.Now);
+            throw;
         }
         finally
         {
@@ -132,8 +145,21 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
     }
 
-    private async Task RunAsync(
-        PeerOperation operation, PeerItem item, ulong[] furtherTags, TimeSpan timeout, ulong? preparedId)
+    // Sends the second round of a repeat again, with the ID of the interrupted removal. The members already have its
+    // watermark, so it only ends that removal's announcement. If it fails on a member, the announcement expires there.
+    private async Task EndAnnouncementAsync(ulong id, PeerRequest secondRound)
+    {
+        PeerItem item = secondRound.Items[0];
+        var round = InvalidationRound.Of(item);
+        round = round with { Announcement = round.Announcement! with { Id = id } };
+        PeerRequest request = secondRound with { Items = [item with { Detail = round }] };
+        Deadline deadline = StartRound(request, views.OldViewTimeout);
+        await RunRoundAsync(request, new BroadcastRound(), deadline, node.Tasks.Stopping);
+    }
+
+    // Returns the request of the second round.
+    private async Task<PeerRequest> RunAsync(
+        PeerOperation operation, PeerItem item, ulong[] furtherTags, TimeSpan timeout, ulong id)
     {
         CancellationToken cancellationToken = node.Tasks.Stopping;
 
@@ -145,7 +171,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             ClearId = operation is PeerOperation.Clear ? node.CreateId() : 0,
             FurtherTags = furtherTags,
             Announcement = await announcer.AnnounceAsync(
-                operation, item.Key, furtherTags, preparedId, deadline, cancellationToken),
+                operation, item.Key, furtherTags, id, deadline, cancellationToken),
         };
 
         // 2. Collect the highest watermark.
@@ -171,6 +197,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         {
             throw new CacheException(CacheFailure.OwnerUnreachable, "Too few members are reachable for a removal.");
         }
+
+        return request;
     }
 
     /// <summary>

@@ -48,6 +48,8 @@ internal sealed class GroupInvalidator(
 
     public TagRemovalBatcher TagBatcher { get; } = new(node.TimeProvider);
 
+    public InterruptedRemovals Interrupted { get; } = new();
+
     /// <summary>The failed removals of this node's callers that will be replayed.</summary>
     public PendingRemovals PendingRemovals
     {
@@ -107,10 +109,11 @@ internal sealed class GroupInvalidator(
     }
 
     /// <summary>Handles the item of a <see cref="PeerOperation.AnnounceRemoval"/> request.</summary>
-    public PeerStatus Announce(in PeerItem item)
+    /// <inheritdoc cref="RemovalFilter.TryAnnounce" path="/param"/>
+    public PeerStatus Announce(in PeerItem item, ulong sentAt)
     {
         if (Pruner.IsLagging) return PeerStatus.Busy;
-        return nearCache?.Removals.TryAnnounce(item) == false ? PeerStatus.NotFound : PeerStatus.Ok;
+        return nearCache?.Removals.TryAnnounce(item, sentAt) == false ? PeerStatus.NotFound : PeerStatus.Ok;
     }
 
     /// <summary>
@@ -163,7 +166,7 @@ internal sealed class GroupInvalidator(
         if (operation is PeerOperation.RemovePrefix) DetachLoads(key => key.Bytes.Span.StartsWith(prefix.Span));
         if (item.Detail is InvalidationRound { Watermark: > 0, Announcement: { } announcement })
         {
-            nearCache?.Removals.Complete(announcement.Id);
+            nearCache?.Removals.Complete(announcement.Id, result.Version);
             watermarks.Prepared.Complete(announcement.Id, node.Tasks);
         }
 

@@ -34,7 +34,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
         PeerOperation operation,
         CacheKey name,
         ulong[] furtherTags,
-        ulong? preparedId,
+        ulong id,
         Deadline deadline,
         CancellationToken cancellationToken)
     {
@@ -42,7 +42,6 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
 
         ClusterView view = views.Current;
         ulong now = node.Clock.Next();
-        ulong id = preparedId ?? (now ^ StableHash.OfName(view.Self.Name));
         var removal = new UpcomingRemoval(id, operation is PeerOperation.RemovePrefix) { FurtherTags = furtherTags };
         var item = new PeerItem(name) { Detail = removal };
         var header = new PeerHeader(view.RingChecksum, now, IsRedirected: false, NotAfter: 0);
@@ -82,7 +81,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
     /// <summary>Records an announcement on this node, and passes it on to this node's clients.</summary>
     public async ValueTask<PeerStatus> HandleAsync(PeerRequest request)
     {
-        PeerStatus status = localGroup.Invalidator.Announce(request.Items[0]);
+        PeerStatus status = localGroup.Invalidator.Announce(request.Items[0], request.Header.Clock);
         if (status is PeerStatus.Ok) await views.Clients.NotifyCachesAsync(request);
         return status;
     }

@@ -51,9 +51,10 @@ internal sealed class TagRemovalParticipant(LocalGroup[] groups, ViewPublisher v
         RemovalStep step = GetStep(request);
         CacheKey tag = request.Items[0].Key;
         var upcoming = new UpcomingRemoval(step.Id, IsPrefix: false) { FurtherTags = step.FurtherTags };
+        var item = new PeerItem(tag) { Detail = upcoming };
         foreach (LocalGroup group in groups)
         {
-            if (group.Invalidator.Announce(new(tag) { Detail = upcoming }) is not PeerStatus.Ok) return false;
+            if (group.Invalidator.Announce(item, request.Header.Clock) is not PeerStatus.Ok) return false;
             if (group.Watermarks.Prepared.Add(new PreparedRemoval(tag, step, view, node.Time.Now))) StartWatch(group);
         }
 

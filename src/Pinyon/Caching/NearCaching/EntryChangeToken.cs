@@ -94,6 +94,7 @@ internal sealed class EntryChangeToken(
         long raiseCount = removals.Watermarks.RaiseCount;
         if (removals.Affects(_version, key.Bytes.Span, _tags)) return false;
         if (removals.Watermarks.Forgotten.MayCoverLocalCopy(_version, _checkedRaiseCount)) return false;
+        if (_checkedRaiseCount < removals.RaiseCountAtExpiration) return false;
         _checkedRemovals = changeCount;
         _checkedRaiseCount = raiseCount;
         return true;

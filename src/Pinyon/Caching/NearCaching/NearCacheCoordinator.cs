@@ -325,7 +325,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public void Tick(long now, int maxWork)
     {
         Cache.Tick(now, maxWork);
-        Removals.Tick(Invalidator);
+        Removals.Tick();
         _table.SetBudget(GetTableBudget(_share.NominalBytes));
         _table.Sweep(now);
         _hotKeys.Tick(_node.GetEntryTime(now));

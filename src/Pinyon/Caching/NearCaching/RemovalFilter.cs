@@ -16,9 +16,14 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
     //
     //   this node   announcement ── no matching copy is served ── final watermark ── older copies are invalid
     //   owner                        removes the entries
+    //
+    // If the final watermark never arrives, the announcement expires. The owners may have removed the entries by then,
+    // so L1 caches first drop the objects that it matches. An object that has missed this check counts as invalid.
 
     /// <summary>The maximum number of removals that are announced but not complete.</summary>
     public const int MaxAnnounced = 1024;
+
+    private const int MaxEndedEarly = 256;
 
     /// <summary>
     /// The time after which an announced removal is dropped although it has not completed, in milliseconds. Owners have
@@ -28,6 +33,10 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
         (2 * (long)RemovalAnnouncement.Lifetime.TotalMilliseconds) + ExpirationPolicy.MaxNearCacheLifetime;
 
     private readonly OrderedLock _lock = new();
+
+    /// <summary>The latest removals that ended without an announcement, which may still be on its way.</summary>
+    private readonly Queue<(ulong Id, ulong Watermark)> _endedEarly = new();
+
     private volatile Removal[] _announced = [];
     private long _announcementCount;
 
@@ -35,6 +44,16 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
 
     /// <summary>A number that increases whenever <see cref="Affects"/> may have become true for some copy.</summary>
     public long ChangeCount => Volatile.Read(ref _announcementCount) + watermarks.RaiseCount;
+
+    /// <summary>
+    /// The <see cref="InvalidationWatermarks.RaiseCount"/> when an announcement last expired. That announcement may
+    /// apply to a copy that was last checked at a lower count. Read this property after <see cref="Affects"/>.
+    /// </summary>
+    public long RaiseCountAtExpiration
+    {
+        get => Volatile.Read(ref field);
+        private set => Volatile.Write(ref field, value);
+    }
 
     /// <summary>Returns whether a removal that is announced or complete applies to a copy of an entry.</summary>
     /// <param name="version">The entry's version.</param>
@@ -55,8 +74,10 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
     public bool IsAnnounced(ReadOnlySpan<byte> prefix) => MatchesAny(_announced, prefix, tags: default);
 
     /// <summary>Records the item of a <see cref="PeerOperation.AnnounceRemoval"/> request.</summary>
-    /// <returns>False if too many removals are in progress.</returns>
-    public bool TryAnnounce(in PeerItem item)
+    /// <param name="item">The item.</param>
+    /// <param name="sentAt">The reading of the hybrid logical clock in the request.</param>
+    /// <returns>False if too many removals are in progress, or if the removal has already ended.</returns>
+    public bool TryAnnounce(in PeerItem item, ulong sentAt)
     {
         var upcoming = (UpcomingRemoval)item.Detail!;
         ReadOnlySpan<byte> name = item.Key.Bytes.Span;
@@ -70,6 +91,9 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
         {
             // A client receives the announcement from every member.
             if (Array.Exists(_announced, each => each.Id == removal.Id)) return true;
+
+            // A member that repeats a prepared removal announces its ID again, but after its watermark.
+            if (_endedEarly.Any(ended => ended.Id == removal.Id && sentAt < ended.Watermark)) return false;
             if (_announced.Length + added.Length > MaxAnnounced) return false;
             _announced = [.. _announced, .. added];
             Interlocked.Increment(ref _announcementCount);
@@ -78,17 +102,25 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
     }
 
     /// <summary>Ends an announcement, after this node has raised the removal's final watermark.</summary>
-    public void Complete(ulong id) => RetainWhere(removal => removal.Id != id);
+    public void Complete(ulong id, ulong watermark)
+    {
+        using (_lock.Enter())
+        {
+            Removal[] others = Array.FindAll(_announced, removal => removal.Id != id);
+            if (others.Length == _announced.Length) _endedEarly.Enqueue((id, watermark));
+            if (_endedEarly.Count > MaxEndedEarly) _endedEarly.Dequeue();
+            _announced = others;
+        }
+    }
 
     /// <summary>Drops the announcements of removals that were abandoned.</summary>
-    /// <param name="copies">Invalidates the objects in L1 caches, which outlive an announcement.</param>
-    public void Tick(NearCacheInvalidator copies)
+    public void Tick()
     {
         long now = time.Now;
         if (!Array.Exists(_announced, removal => now >= removal.ExpiresAt)) return;
 
-        copies.InvalidateAll();
-        RetainWhere(removal => now < removal.ExpiresAt);
+        RaiseCountAtExpiration = watermarks.CheckLocalCopies();
+        using (_lock.Enter()) _announced = Array.FindAll(_announced, removal => now < removal.ExpiresAt);
     }
 
     private static bool MatchesAny(Removal[] removals, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags)
@@ -107,11 +139,6 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
         }
 
         return false;
-    }
-
-    private void RetainWhere(Predicate<Removal> predicate)
-    {
-        using (_lock.Enter()) _announced = Array.FindAll(_announced, predicate);
     }
 
     private sealed record Removal(ulong Id, long ExpiresAt)

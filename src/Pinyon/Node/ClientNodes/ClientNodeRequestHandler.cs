@@ -45,7 +45,7 @@ internal sealed class ClientNodeRequestHandler(
                 group?.NearCache?.Invalidate(request.Items);
                 break;
             case PeerOperation.AnnounceRemoval:
-                isConfirmed = group?.NearCache?.Removals.TryAnnounce(request.Items[0]) ?? true;
+                isConfirmed = group?.NearCache?.Removals.TryAnnounce(request.Items[0], request.Header.Clock) ?? true;
                 break;
             case PeerOperation.PrepareRemoval or PeerOperation.CommitRemoval:
                 PeerStatus status = await TagRemovalParticipant.HandleAsync(request, groups.Find, Views, node);
