@@ -33,6 +33,7 @@ public sealed class ManyTagsTests(ITestOutputHelper output)
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void The_memory_of_a_removal_grows_no_faster_than_its_tags()
     {
         Measure(100);
