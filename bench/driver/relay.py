@@ -6,6 +6,7 @@ Each line on standard input is a command, which the relay answers with the link'
     cut PORT                        silently delivers nothing; the data arrives after "heal", as if retransmitted
     reset PORT                      resets all open and new connections
     heal PORT                       ends "cut" or "reset"
+    forget PORT                     silently delivers nothing on the open connections, for good; new ones work
     redirect PORT TARGET_PORT       forwards new connections to another port
 
 The relay exits when its standard input closes. Unlike on a real network, the TCP handshake always succeeds at once,
@@ -110,7 +111,7 @@ class Side:
         self.other = None
         self.queue = deque()
         self.queued_bytes = 0
-        self.is_readable = self.has_hung_up = self.has_ended = self.is_blocked = False
+        self.is_readable = self.has_hung_up = self.has_ended = self.is_blocked = self.is_forgotten = False
         connection.setblocking(False)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         link.sides.add(self)
@@ -149,6 +150,8 @@ class Side:
         self.link.loop.call_at(due, self.deliver)
 
     def deliver(self):
+        if self.is_forgotten:
+            return
         self.is_blocked = False
         now = monotonic()
         while self.queue and self.queue[0][0] <= now and not (self.link.is_cut or self.is_blocked):
@@ -203,6 +206,10 @@ def main():
         elif command == "redirect":
             link = links[int(port)]
             link.target = ("127.0.0.1", int(*arguments))
+        elif command == "forget":
+            link = links[int(port)]
+            for side in link.sides:
+                side.is_forgotten = True
         else:
             link = links[int(port)]
             link.change(command)

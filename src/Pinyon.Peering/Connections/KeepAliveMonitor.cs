@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Connections;
@@ -138,7 +139,9 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
         {
             string expected = next == AwaitingHello ? "the hello" : "a ping";
             string reason = $"it did not answer {expected} within {waited.TotalSeconds:0.###} s";
-            Exception? cause = connection.AnswersOnNewConnection ? null : new TimeoutException(reason);
+            Exception cause = connection.AnswersOnNewConnection
+                ? new SocketException((int)SocketError.TimedOut)
+                : new TimeoutException(reason);
             connection.Close(PeerFailure.Unreachable, reason, cause);
             return;
         }

@@ -82,6 +82,15 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     /// <summary>Makes all established connections silent, as a firewall that restarts does.</summary>
     public void ForgetConnections() => _channels.ForEach(static each => each.Way.IsOpen = false);
 
+    /// <summary>Makes the established connections of one node silent, as a NAT in front of that node does.</summary>
+    public void ForgetConnections(Member member)
+    {
+        foreach ((HostPort from, HostPort to, SimulatedChannel channel) in _channels)
+        {
+            if (from == member.Address || to == member.Address) channel.IsOpen = false;
+        }
+    }
+
     /// <summary>Opens a peer connection to a member.</summary>
     /// <exception cref="SocketException">Nothing listens at the member's address.</exception>
     /// <exception cref="TimeoutException">The member did not respond in time.</exception>

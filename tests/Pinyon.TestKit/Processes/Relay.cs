@@ -37,6 +37,9 @@ internal sealed class Relay(TimeSpan roundTrip) : IDisposable
     /// <summary>Resets all open connections, and all new ones until <see cref="Heal"/>.</summary>
     public void Reset(params int[] links) => Array.ForEach(links, link => Send($"reset {link}"));
 
+    /// <summary>Silently stops delivering on the open connections, for good. New connections work.</summary>
+    public void Forget(params int[] links) => Array.ForEach(links, link => Send($"forget {link}"));
+
     public void Heal(params int[] links) => Array.ForEach(links, link => Send($"heal {link}"));
 
     public void Dispose()

@@ -15,11 +15,16 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     //
     //   a read, or a request that was never sent   immediately
     //   a plain write; the process has exited      immediately, because nothing can apply the first attempt any more
-    //   a plain write; the member is unresponsive  after the first attempt's deadline has passed. Any earlier, and
-    //                                              a frozen member could wake up and apply it over newer writes.
-    //   a plain write; the connection broke        never, if the member is reachable again at once: it may have applied
+    //   a plain write; the connection is silent    after the first attempt's deadline has passed. Any earlier, and a
+    //                                              frozen member could wake up, or the network could deliver the
+    //                                              attempt late, so that it is applied over newer writes.
+    //   a plain write; the connection was reset    never, if the member is reachable again at once: it may have applied
     //                                              the write, and a retry would undo other callers' later writes
     //   a conditional write or an update           never once it has been sent, because the outcome is unknown
+    //
+    // Silence is a failure of the member or of the network, also if the member answers on a new connection, as it does
+    // after a NAT has dropped the old one. If only the reply was lost, the write is then applied twice. Both attempts
+    // take effect before the call returns, so neither undoes a write that began after it was acknowledged.
     //
     // A write expires no later than the moment at which its member would count as unresponsive, so it can then be
     // retried at once. If it had to wait, the member could resume and stall again meanwhile. The retry would go to that
@@ -78,14 +83,14 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         if (StartGate.IsCutOff) return [];
         HashSet<MemberLink> possiblyRecovered = [];
         HashSet<MemberLink> broken = [];
-        HashSet<MemberLink> unresponsive = [];
+        HashSet<MemberLink> silent = [];
         for (int index = 0; index < call.Outcomes.Length; index++)
         {
             ItemOutcome outcome = call.Outcomes[index];
             int slot = call.Items[index].Key.Slot;
             if (outcome.IsRefused) possiblyRecovered.UnionWith(call.View.GetPrecedingLinks(slot, outcome.Rank));
             if (!IsInDoubtWrite(call, outcome) || outcome.FailedLink is not { } link) continue;
-            (outcome.WasUnresponsive ? unresponsive : broken).Add(link);
+            (outcome.WasSilent ? silent : broken).Add(link);
         }
 
         bool hasLostOwner = possiblyRecovered.Count > 0 && possiblyRecovered.All(link => link.IsCutOff);
@@ -100,9 +105,9 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             .. broken.Except(possiblyRecovered).Select(ProbeBrokenAsync),
         ]);
         if (!await probes.CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, default)) return [];
-        unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, RefusesConnections: false }));
+        silent.UnionWith(broken.Where(link => link is { State: LinkState.Down, RefusesConnections: false }));
         broken.RemoveWhere(link => link.State is LinkState.Down);
-        if (unresponsive.Count > 0)
+        if (silent.Count > 0)
         {
             long safeRetryTime = call.WritesExpireAt + 1;
             if (safeRetryTime - node.Time.Now >= call.Deadline.Remaining.TotalMilliseconds) return [];

@@ -96,6 +96,9 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     /// </summary>
     public bool WasUnresponsive => Error is { InnerException: PeerException { IsUnresponsive: true } };
 
+    /// <inheritdoc cref="PeerException.IsSilent"/>
+    public bool WasSilent => Error is { InnerException: PeerException { IsSilent: true } };
+
     /// <summary>
     /// Whether the member became unreachable after the item was sent, so that the member may have applied the write or
     /// may still apply it.

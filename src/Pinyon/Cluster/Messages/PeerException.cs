@@ -15,6 +15,13 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     public bool IsUnresponsive => InnerException is TimeoutException;
 
     /// <summary>
+    /// Whether the connection has timed out: the peer is unresponsive, or answers only on a new connection because a
+    /// NAT or firewall has dropped this one.
+    /// </summary>
+    public bool IsSilent =>
+        IsUnresponsive || InnerException is SocketException { SocketErrorCode: SocketError.TimedOut };
+
+    /// <summary>
     /// Whether the connection was refused. Nothing listens at the peer's address, or another node does, so the peer's
     /// process has exited and cannot apply any request that was sent earlier.
     /// </summary>
