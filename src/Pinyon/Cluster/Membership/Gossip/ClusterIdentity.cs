@@ -24,8 +24,12 @@ internal sealed class ClusterIdentity(ulong runId)
     /// <inheritdoc cref="JoinFacts.IsFounder"/>
     public bool IsFounder { get; set; }
 
-    public JoinFacts Facts =>
-        (HasJoined ? JoinFacts.HasJoined : JoinFacts.None) | (IsFounder ? JoinFacts.IsFounder : JoinFacts.None);
+    /// <inheritdoc cref="JoinFacts.IsProvisional"/>
+    public bool IsProvisional { get => field && !IsFounder; set; } = true;
+
+    public JoinFacts Facts => (HasJoined ? JoinFacts.HasJoined : JoinFacts.None)
+        | (IsFounder ? JoinFacts.IsFounder : JoinFacts.None)
+        | (IsProvisional ? JoinFacts.IsProvisional : JoinFacts.None);
 
     /// <summary>Returns whether the ID is this cluster's, or that of a cluster that has merged with it.</summary>
     public bool Includes(ulong id) => id == Id || _formerIds.Contains(id);

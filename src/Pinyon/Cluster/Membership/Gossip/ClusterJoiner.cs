@@ -15,7 +15,7 @@ internal sealed class ClusterJoiner(
 {
     // A message belongs to this cluster if it has the cluster's ID, or if the member table has its sender's run ID. A
     // network partition therefore heals without any decision. A ping or pull from any other node leads to an exchange
-    // of introductions, after which either node may decide to merge, for one of four reasons:
+    // of introductions, after which either node may decide to merge, for one of five reasons:
     //
     // 1. Each node has the other as a seed.
     // 2. This node has not joined yet, and the other node is one of its seeds. This is the ordinary join. A seed
@@ -26,10 +26,16 @@ internal sealed class ClusterJoiner(
     // 3. This node is a seed that has restarted. The other node has it as a seed, remembers its name, and knows all of
     //    its seeds. A founder (a node without seeds) that is still alone also qualifies if it has merely started late.
     // 4. This node has restarted while its seeds are down. The other node remembers it, and knows all of its seeds.
+    // 5. This node's cluster is provisional, and the other node is a seed that did not answer in time. The seeds
+    //    describe its cluster (see SeedList.DescribesClusterOf), and that cluster has none of this one's names.
     //
     // Reasons 2 and 4, and reason 3 for a founder, end when the node has joined, so that the node cannot connect two
     // established clusters. A node has joined once one of its seeds is in its cluster and it has met an established
-    // member. If all nodes are new, none is established, and they all count as joined after the join timeout.
+    // member. If all nodes are new, none is established, and they all count as joined after the join timeout. Their
+    // cluster is then provisional for ten minutes, or until it meets an established member that is not provisional.
+    // Every message says so, so that a node that joins or restarts meanwhile neither ends nor extends that time.
+    //
+    // If two clusters stay separate although one has a seed in the other, both report that as a health problem.
     //
     // A node that loses a name conflict is cut off until the other node has stopped answering its pings, or its seeds
     // no longer list the other node.
@@ -47,8 +53,9 @@ internal sealed class ClusterJoiner(
     private long? _reachedSeedAt;
     private long _joinTimeout = GossipParameters.JoinTimeout;
     private long _refusedUntil;
+    private long _provisionalUntil = GossipParameters.ProvisionalTimeout;
     private bool _hasMetEstablishedMember;
-    private GossipPeer? _foreignNode;
+    private GossipMessage? _foreignMessage;
 
     /// <summary>Whether this node has never been in a cluster with another node.</summary>
     public bool IsAlone { get; private set; } = true;
@@ -69,11 +76,13 @@ internal sealed class ClusterJoiner(
     /// Returns the node that the latest message showed to be in a cluster that stays separate, or null. Each node is
     /// returned once.
     /// </summary>
-    public GossipPeer? TakeForeignNode()
+    /// <param name="isSeed">Whether one of the two nodes runs at a seed address of the other.</param>
+    public GossipPeer? TakeForeignNode(out bool isSeed)
     {
-        GossipPeer? node = _foreignNode;
-        _foreignNode = null;
-        return node;
+        GossipMessage? other = _foreignMessage;
+        _foreignMessage = null;
+        isSeed = other is not null && (seeds.Contains(other.From) || other.Facts.HasFlag(JoinFacts.HasReceiverAsSeed));
+        return other?.From;
     }
 
     /// <summary>Asks a seed for its member table, in a way that lets this node recognize the answer.</summary>
@@ -90,7 +99,7 @@ internal sealed class ClusterJoiner(
                 OnIntroduction(message, now);
                 return false;
             case GossipMessageType.Refusal:
-                if (!IsFromOwnCluster(message)) _foreignNode = message.From;
+                if (!IsFromOwnCluster(message)) _foreignMessage = message;
                 return false;
         }
 
@@ -107,9 +116,11 @@ internal sealed class ClusterJoiner(
         return isOwn;
     }
 
-    /// <summary>Ends the wait for a better cluster, and the join of a cluster in which all nodes are new.</summary>
+    /// <summary>Ends the wait for a better cluster, and the join and provisional time of new nodes.</summary>
     public void Tick(long now)
     {
+        if (!identity.HasJoined) _provisionalUntil = now + GossipParameters.ProvisionalTimeout;
+        if (now >= _provisionalUntil) identity.IsProvisional = false;
         if (identity.HasJoined) _refusedUntil = Math.Min(_refusedUntil, now + GossipParameters.ProbeInterval);
         if (now >= _refusedUntil) RefusedMember = null;
         if (_candidate is not { } candidate)
@@ -132,6 +143,7 @@ internal sealed class ClusterJoiner(
     {
         IsAlone = false;
         identity.Merge(message.ClusterId);
+        if (IsEstablished(message.Facts)) identity.IsProvisional &= message.Facts.HasFlag(JoinFacts.IsProvisional);
         if (identity.HasJoined) return;
         if (seeds.Contains(message.From)) _reachedSeedAt ??= now;
         _hasMetEstablishedMember |= IsEstablished(message.Facts);
@@ -162,7 +174,7 @@ internal sealed class ClusterJoiner(
             _joinTimeout = GossipParameters.TakenNameTimeout;
             _refusedUntil = now + GossipParameters.TakenNameTimeout;
             RefusedMember = FindNamesake(other);
-            Refuse(other.From);
+            Refuse(other);
             return;
         }
 
@@ -173,15 +185,15 @@ internal sealed class ClusterJoiner(
         }
         else if (IsEstablished(identity.Facts) && IsEstablished(other.Facts) && _candidate is null)
         {
-            Refuse(other.From);
+            Refuse(other);
         }
     }
 
-    private void Refuse(GossipPeer node)
+    private void Refuse(GossipMessage other)
     {
-        if (_candidate?.From == node) _candidate = null;
-        _foreignNode = node;
-        outbox.SendWithoutGossip(node, new GossipMessage(GossipMessageType.Refusal));
+        if (_candidate?.From == other.From) _candidate = null;
+        _foreignMessage = other;
+        outbox.SendWithoutGossip(other.From, new GossipMessage(GossipMessageType.Refusal));
     }
 
     private void Reply(GossipMessage other)
@@ -215,6 +227,9 @@ internal sealed class ClusterJoiner(
             if (mayBeServing && FindNamesake(other) is not null) return MergeDecision.Refuse;
             return seeds.AllBelongTo(other.ClusterId) ? MergeDecision.Merge : MergeDecision.Wait;
         }
+
+        bool isLateSeed = isNewSeed && identity.IsProvisional && seeds.DescribesClusterOf(other);
+        if (isLateSeed && FindNamesake(other) is null) return MergeDecision.Merge;
 
         if (identity.IsFounder && !identity.HasJoined)
         {

@@ -261,16 +261,8 @@ internal sealed class GossipNode
         return _outbox.Drain();
     }
 
-    /// <summary>
-    /// Returns the node that the latest message showed to be in another cluster with the same name, or null.
-    /// </summary>
-    /// <param name="isSeed">Whether that node runs at one of this node's seed addresses.</param>
-    public GossipPeer? TakeForeignNode(out bool isSeed)
-    {
-        GossipPeer? node = _joiner.TakeForeignNode();
-        isSeed = node is { } foreign && _seeds.Contains(foreign);
-        return node;
-    }
+    /// <inheritdoc cref="ClusterJoiner.TakeForeignNode"/>
+    public GossipPeer? TakeForeignNode(out bool isSeed) => _joiner.TakeForeignNode(out isSeed);
 
     private void StartAlone()
     {

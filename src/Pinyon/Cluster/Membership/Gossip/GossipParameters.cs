@@ -79,6 +79,12 @@ internal static class GossipParameters
     public const long TakenNameTimeout = 30_000;
 
     /// <summary>
+    /// How long a cluster of new nodes remains willing to merge with a seed that has not answered yet, in milliseconds.
+    /// The longer a seed is silent, the more likely it is that its address has passed to another cluster.
+    /// </summary>
+    public const long ProvisionalTimeout = 600_000;
+
+    /// <summary>
     /// The interval at which a starting node contacts its seeds until it has joined, in milliseconds.
     /// </summary>
     public const long JoinRetryInterval = 500;

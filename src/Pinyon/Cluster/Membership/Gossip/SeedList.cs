@@ -18,6 +18,8 @@ internal sealed class SeedList
 
     private readonly HostPort[] _addresses;
     private readonly ulong?[] _clusterIds;
+    private readonly ulong?[] _firstRunIds;
+    private readonly HashSet<uint> _allHashes;
     private readonly Queue<ulong> _answeredRunIds = [];
 
     /// <summary>Creates the list.</summary>
@@ -27,7 +29,9 @@ internal sealed class SeedList
     {
         _addresses = [.. configured.Distinct().Where(seed => seed != self)];
         _clusterIds = new ulong?[_addresses.Length];
-        Hashes = [.. configured.Select(HashOf).Distinct().Order().Take(MaxHashes)];
+        _firstRunIds = new ulong?[_addresses.Length];
+        _allHashes = [.. configured.Select(HashOf)];
+        Hashes = [.. _allHashes.Order().Take(MaxHashes)];
     }
 
     /// <summary>The seeds other than this node's own address.</summary>
@@ -57,10 +61,28 @@ internal sealed class SeedList
     {
         if (introduction.Sequence == 0 || introduction.Sequence > _addresses.Length) return;
         uint index = introduction.Sequence - 1;
+        _firstRunIds[index] ??= introduction.From.RunId;
         if (LeadsOnlyTo(_addresses[index], introduction.From)) _clusterIds[index] = introduction.ClusterId;
         if (_answeredRunIds.Contains(introduction.From.RunId)) return;
         if (_answeredRunIds.Count == MaxAnswers) _answeredRunIds.Dequeue();
         _answeredRunIds.Enqueue(introduction.From.RunId);
+    }
+
+    /// <summary>
+    /// Returns whether an introduction comes from the cluster that these seeds describe. Its sender must be the first
+    /// process that has answered at a seed address, and must have no seeds except those in this list.
+    /// </summary>
+    /// <remarks>
+    /// The founder of any cluster meets these conditions at a reused address, so a second address in this list must be
+    /// one of the sender's seeds or members.
+    /// </remarks>
+    public bool DescribesClusterOf(GossipMessage introduction)
+    {
+        int index = Array.IndexOf(_firstRunIds, introduction.From.RunId);
+        if (index < 0 || !_allHashes.IsSupersetOf(introduction.SeedHashes)) return false;
+        IEnumerable<uint> members = introduction.Rumors.Select(rumor => HashOf(rumor.Member.Address));
+        uint[] sender = [HashOf(_addresses[index]), HashOf(introduction.From.Address)];
+        return _allHashes.Overlaps(introduction.SeedHashes.Concat(members).Except(sender));
     }
 
     /// <summary>Returns whether no cluster except the given one can answer at a seed address.</summary>

@@ -2,7 +2,8 @@ namespace Pinyon.Membership.Gossip.Messages;
 
 /// <summary>
 /// The facts about the sender of a gossip message from which the receiver decides whether their clusters merge. Every
-/// message has the first two; only introductions have the others.
+/// message has <see cref="HasJoined"/>, <see cref="IsFounder"/> and <see cref="IsProvisional"/>; only introductions
+/// have the others.
 /// </summary>
 [Flags]
 internal enum JoinFacts : byte
@@ -29,4 +30,10 @@ internal enum JoinFacts : byte
     /// a member.
     /// </summary>
     KnowsReceiverSeeds = 32,
+
+    /// <summary>
+    /// The sender's cluster was formed recently by new nodes alone, so the cluster that they were meant to join may be
+    /// running at a seed that has not answered. A node that does not know this flag ignores it, and never sends it.
+    /// </summary>
+    IsProvisional = 64,
 }
