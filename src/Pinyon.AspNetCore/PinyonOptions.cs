@@ -75,8 +75,8 @@ public sealed class PinyonOptions
 
     /// <summary>
     /// The peer addresses of existing members that this node contacts to join their cluster by gossip. One reachable
-    /// member is enough, and the list may include this node. If the list is empty (the default) and
-    /// <see cref="PeerEndpoint"/> is set, this node starts a cluster that other nodes can join.
+    /// member is enough, and the list may include this node. A node that lists only itself starts a cluster that other
+    /// nodes can join. The default is empty.
     /// </summary>
     public IList<HostPort> Seeds { get; } = [];
 
@@ -91,10 +91,11 @@ public sealed class PinyonOptions
     /// If <see cref="ClusterName"/> is set, the cluster includes every local instance with that cluster name.
     /// </summary>
     /// <remarks>
-    /// The default, null, means true in the Development environment. Elsewhere, an application without a cluster fails
-    /// to start, unless false declares it a single instance. Null means false if membership or addresses are
-    /// configured, or if a test or tool hosts the application. With port 0 in <see cref="PeerEndpoint"/> and no other
-    /// membership settings, null means true in every environment.
+    /// The default, null, means true in the Development environment, unless membership or a fixed peer port is
+    /// configured. Elsewhere, an application without a source of members fails to start until this option is set. False
+    /// declares a single instance, so the start also fails if it would turn <c>UseDatabaseDiscovery</c> off. If a test
+    /// or tool hosts the application, neither start fails, and null means true only with port 0 in
+    /// <see cref="PeerEndpoint"/>.
     /// </remarks>
     public bool? JoinLocal { get; set; }
 
@@ -167,7 +168,7 @@ public sealed class PinyonOptions
     /// <para>
     /// Port 0 selects a free port, and appends that port to <see cref="Name"/>. Processes with the same configuration
     /// can then overlap on one machine, as they do in an IIS recycle. They find each other through <see cref="Seeds"/>
-    /// or etcd, or else as with <see cref="JoinLocal"/>. Other membership providers need a fixed port.
+    /// or etcd, or through <see cref="JoinLocal"/>. Other membership providers need a fixed port.
     /// </para>
     /// </remarks>
     public IPEndPoint? PeerEndpoint { get; set; }

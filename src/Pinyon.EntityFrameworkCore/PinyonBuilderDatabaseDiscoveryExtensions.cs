@@ -27,7 +27,9 @@ public static class PinyonBuilderDatabaseDiscoveryExtensions
     /// <remarks>
     /// Whoever can write the table and reach a peer port can join, unless a peer secret or certificate is configured.
     /// The call has no effect in the Development environment, in tests and EF Core's tools, with a provider that is not
-    /// relational, and if servers or another kind of discovery are configured. The model is Orleans' membership table.
+    /// relational, and if servers or another kind of discovery are configured. If <c>JoinLocal</c> is false instead,
+    /// the application fails to start, but a test that builds its own host runs without discovery. The model is
+    /// Orleans' membership table.
     /// </remarks>
     /// <example>
     /// <code>

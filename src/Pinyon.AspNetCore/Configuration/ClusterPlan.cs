@@ -12,6 +12,10 @@ internal sealed record ClusterPlan(ClusterKind Kind, IReadOnlyList<HostPort> Con
     /// <summary>Whether discovery publishes a record of each process, with its run ID and weight.</summary>
     public bool IsFoundByRunId => Kind is ClusterKind.Local or ClusterKind.Gossip or ClusterKind.Etcd;
 
+    /// <summary>Whether the options say where the other members are, which a peer port alone does not.</summary>
+    public bool HasMemberSource =>
+        Contacts.Count > 0 || Kind is not (ClusterKind.Alone or ClusterKind.Local or ClusterKind.Gossip);
+
     /// <summary>Resolves options. Of several sources, which validation rejects, the first applies.</summary>
     public static ClusterPlan Of(PinyonOptions options)
     {

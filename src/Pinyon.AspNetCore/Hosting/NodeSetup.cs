@@ -28,9 +28,15 @@ internal sealed class NodeSetup : IDisposable
         Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.Hosting");
         WarnAboutGroupsNotInCode();
         IHostEnvironment? host = services.GetService<IHostEnvironment>();
+        bool isDeployed = !Options.IsServer && host?.IsDevelopment() is false && HostProcess.IsApplication(host);
+        if (isDeployed && IsDatabaseTurnedOff()) throw CreateDatabaseConflictException(key);
         DatabaseLocation? database = LocateDatabase();
-        bool isUnconfigured = HasNoClusterConfiguration(services, key);
-        if (isUnconfigured && IsRunByDeveloper(host)) Options.JoinLocal = true;
+        if (HasNoClusterConfiguration(services, key))
+        {
+            if (isDeployed) throw CreateNoClusterException(host!, key);
+            if (Options.PeerEndpoint is null && IsRunByDeveloper(host)) Options.JoinLocal = true;
+        }
+
         Plan = ClusterPlan.Of(Options);
         bool hasDefaultCluster = Options.ClusterName == new PinyonOptions().ClusterName;
         if (Plan.Kind is ClusterKind.Client)
@@ -61,10 +67,6 @@ internal sealed class NodeSetup : IDisposable
             if (hasDefaultCluster) Options.ClusterName = CreateLocalClusterName(host, key);
             _freePort = UsePort(FreePeerPort.Open(IPAddress.Loopback, Options), makeNameUnique: HasDefaultName);
             _localRegistry = JoinLocalInstances(Options.ClusterName);
-        }
-        else if (isUnconfigured && host?.IsDevelopment() is false && HostProcess.IsApplication(host))
-        {
-            throw CreateNoClusterException(host, key);
         }
     }
 
@@ -120,26 +122,46 @@ internal sealed class NodeSetup : IDisposable
     private static bool IsRunByDeveloper(IHostEnvironment? host) =>
         host is not null && host.IsDevelopment() && host.ApplicationName == Assembly.GetEntryAssembly()?.GetName().Name;
 
-    private static StartupException CreateNoClusterException(IHostEnvironment host, string? key)
-    {
-        string section = key is null ? "Pinyon" : $"Pinyon:{PinyonOptionsBinder.CachesKey}:{key}";
-        string variable = $"{section.Replace(":", "__", StringComparison.Ordinal)}__{nameof(PinyonOptions.JoinLocal)}";
-        return new StartupException(
-            $"No cluster is configured for the environment {host.EnvironmentName}, so each instance would cache alone "
-            + "and miss the others' writes and removals. For a cluster, call UseDatabaseDiscovery<YourDbContext>() "
-            + $"from the package Pinyon.EntityFrameworkCore, or set Seeds, Dns or Servers in the section {section}. "
-            + $"For a single instance, set {section}:JoinLocal to false, as with the variable {variable}=false.");
-    }
+    private static string GetSection(string? key) =>
+        key is null ? "Pinyon" : $"Pinyon:{PinyonOptionsBinder.CachesKey}:{key}";
+
+    private static StartupException CreateDatabaseConflictException(string? key) => new(
+        $"{GetSection(key)}:JoinLocal is false, which declares a single instance and turns UseDatabaseDiscovery off, "
+        + "so each instance would cache alone. Remove that setting. Database discovery works for one instance too.");
 
     private static string CreateLocalClusterName(IHostEnvironment? host, string? key) =>
         "local-" + LocalInstanceRegistry.ShortHash(
             $"{host?.ApplicationName}\n{Path.TrimEndingDirectorySeparator(host?.ContentRootPath ?? "")}\n{key}");
 
+    private StartupException CreateNoClusterException(IHostEnvironment host, string? key)
+    {
+        string section = GetSection(key);
+        string variable = $"{section.Replace(":", "__", StringComparison.Ordinal)}__{nameof(PinyonOptions.JoinLocal)}";
+        string endpoint = Options.PeerEndpoint switch
+        {
+            null => "",
+            { Port: 0 } => "With port 0 in PeerEndpoint, set JoinLocal to true if all instances run on this machine. ",
+            _ => "PeerEndpoint alone finds no other instance; the first instance lists its own address in Seeds. ",
+        };
+        return new StartupException(
+            $"No cluster is configured for the environment {host.EnvironmentName}, so each instance would cache alone "
+            + "and miss the others' writes and removals. For a cluster, call UseDatabaseDiscovery<YourDbContext>() "
+            + $"from the package Pinyon.EntityFrameworkCore, or set Seeds, Dns or Servers in the section {section}. "
+            + endpoint
+            + $"For a single instance, set {section}:JoinLocal to false, as with the variable {variable}=false.");
+    }
+
+    // Returns whether JoinLocal is all that keeps the node from finding its members through the database.
+    private bool IsDatabaseTurnedOff() =>
+        Options is { JoinLocal: false, Database.ReasonToSkip: null, Transport: null }
+        && !ClusterPlan.Of(Options).HasMemberSource
+        && Options.Database.Table.Locate() is not null;
+
     private bool HasNoClusterConfiguration(IServiceProvider services, string? key)
     {
         // Do not resolve a custom transport, because it depends on the options that this class is still building.
         var known = services.GetRequiredService<IServiceProviderIsKeyedService>();
-        return ClusterPlan.Of(Options).Kind is ClusterKind.Alone
+        return !ClusterPlan.Of(Options).HasMemberSource
             && Options is { JoinLocal: null, Transport: null }
             && !known.IsKeyedService(typeof(IPeerTransport), key);
     }

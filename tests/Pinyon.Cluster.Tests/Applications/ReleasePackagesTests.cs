@@ -14,7 +14,7 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
         using Microsoft.Extensions.Caching.Hybrid;
         using Pinyon;
 
-        using IHost member = await StartAsync($"Pinyon:PeerEndpoint={args[0]}");
+        using IHost member = await StartAsync($"Pinyon:PeerEndpoint={args[0]}", $"Pinyon:Seeds={args[0]}");
         using IHost client = await StartAsync($"Pinyon:Servers={args[0]}");
         await client.Services.GetRequiredService<HybridCache>().SetAsync("pine", "nut");
         string value = await member.Services.GetRequiredService<HybridCache>()
@@ -22,9 +22,9 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
         Console.WriteLine($"The value is {value}.");
         if (args.Length > 1) Console.Write(File.ReadAllText(args[1]));
 
-        static async Task<IHost> StartAsync(string setting)
+        static async Task<IHost> StartAsync(params string[] settings)
         {
-            HostApplicationBuilder builder = Host.CreateApplicationBuilder([setting]);
+            HostApplicationBuilder builder = Host.CreateApplicationBuilder(settings);
             builder.AddPinyon().AddHybridCache();
             IHost host = builder.Build();
             await host.StartAsync();

@@ -63,7 +63,7 @@ internal static partial class ConfigurationPage
         * `GroupPrefix` gives the application
           [its own groups](../dotnet/clients.md#share-servers-among-applications).
         * `JoinLocal` forms a cluster of the instances on one machine. It is on in the Development environment, unless
-          membership is configured. Elsewhere, an application without a cluster starts only if it is `false`.
+          membership is configured. Elsewhere, an application without a source of members must set it.
 
         Some defaults of an application differ from the server's. `MemoryBytes` is a quarter of the available memory, up
         to 256 MB, `MigrationTimeout` is 25 s, and `MigrationBytesPerSecond` is unlimited. In a cluster across machines,
