@@ -73,6 +73,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>A file with credentials or members has changed, and the server cannot use all of it.</summary>
     public const string UnusableFile = "unusable_file";
 
+    /// <summary>A server's configuration has a change that takes effect only after a restart.</summary>
+    public const string NeedsRestart = "needs_restart";
+
     /// <summary>Returns 0 if requests succeed despite a problem, and a higher number the more of them fail.</summary>
     public static int GetSeverity(string code) => code switch
     {
@@ -126,6 +129,7 @@ internal sealed record HealthProblem(string Code, string Message)
         StuckThread => "Take a dump of the process for a bug report, and restart the member.",
         OpenAccess => "Create tokens with 'pinyon-server --new-token', and give all members --tokens.",
         UnusableFile => "Correct the file. The member reloads it within three seconds.",
+        NeedsRestart => "Restart the affected members one at a time, or undo the change.",
         _ => "See the log of the affected members.",
     };
 }
