@@ -1,3 +1,4 @@
+using System.Net;
 using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
@@ -63,6 +64,12 @@ internal sealed record PeeringOptions
     /// the node can then read and write all entries.
     /// </summary>
     public bool InsecurePeers { get; init; }
+
+    /// <summary>
+    /// Receives the remote and the local address of each connection to the peer port, before any of its bytes is read.
+    /// Returns the reason for refusing the connection, or null.
+    /// </summary>
+    public Func<IPAddress, IPAddress, string?>? FindRefusal { get; set; }
 
     /// <summary>
     /// The maximum number of open connections on the peer port, applied separately to peer connections and to

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Operations;
+using Pinyon.Peering;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
@@ -71,6 +72,12 @@ internal static class ServerHost
             app.Services.GetRequiredService<ReloadMonitor>());
         var node = app.Services.GetRequiredService<PinyonNode>();
         node.Api.AddReportSource(reportSource);
+        if (options.RefusesPublicPeers)
+        {
+            app.Services.GetRequiredService<PeeringOptions>().FindRefusal = static (peer, own) =>
+                PublicClientDetector.IsPublic(peer, own) ? PublicClientDetector.PeerRefusalMessage : null;
+        }
+
         RequestDelegate http = CreateRequestHandler(app.Services, options);
         app.Run(options.Grpc is null ? http : GrpcSetup.CreateHandler(app.Services, http));
         return app;
@@ -231,6 +238,7 @@ internal static class ServerHost
         {
             WrongTokens = provider.GetRequiredService<WrongTokenReporter>(),
             RefusesPublicClients = options.HttpSecurity.RefusesPublicClients,
+            IgnoresForwardedHeaders = options.HttpSecurity.IgnoresForwardedHeaders,
         });
         if (options.HttpSecurity.Certificate is { } certificate)
         {

@@ -183,6 +183,7 @@ internal sealed class PeerListener : IAsyncDisposable
             Socket socket = _listenSocket.Accept();
             try
             {
+                if (TryRefuse(socket)) continue;
                 _pending.Add(socket, new PendingConnection(socket, _options, _context.Time.GetTimestamp()));
             }
             catch (SocketException)
@@ -191,6 +192,16 @@ internal sealed class PeerListener : IAsyncDisposable
             }
         }
         while (++count < maxCount && _listenSocket.Poll(TimeSpan.Zero, SelectMode.SelectRead));
+    }
+
+    private bool TryRefuse(Socket socket)
+    {
+        if (socket is not { RemoteEndPoint: IPEndPoint remote, LocalEndPoint: IPEndPoint local }) return false;
+        if (_options.FindRefusal?.Invoke(remote.Address, local.Address) is not { } reason) return false;
+        IdentityLog.ConnectionRejected(_context.Logger, remote, reason);
+        _context.Closed.Add(1);
+        socket.Dispose();
+        return true;
     }
 
     private void ContinueHandshake(PendingConnection pending)

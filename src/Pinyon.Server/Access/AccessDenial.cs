@@ -17,6 +17,13 @@ internal sealed record AccessDenial(int Status, string? Challenge, string Messag
     public static AccessDenial PublicClient { get; } =
         new(StatusCodes.Status403Forbidden, Challenge: null, PublicClientDetector.RefusalMessage);
 
+    /// <summary>Creates the denial for a request in which a proxy's header names a public client.</summary>
+    public static AccessDenial ForwardedClient(string header) => new(
+        StatusCodes.Status403Forbidden,
+        Challenge: null,
+        $"The header {header} has a public address, and this node has no tokens. Start it with --tokens, or with "
+            + "--ignore-forwarded if the proxy admits only trusted clients.");
+
     public static AccessDenial MissingToken(ClientPermissions required) => new(
         StatusCodes.Status401Unauthorized,
         "Bearer",

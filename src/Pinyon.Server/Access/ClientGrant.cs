@@ -37,20 +37,22 @@ internal sealed class ClientGrant
     public static ClientGrant MissingToken { get; } = new([]);
 
     /// <summary>The empty grant of a client whose token is not in the token file.</summary>
-    public static ClientGrant UnknownToken { get; } = new([]);
+    public static ClientGrant UnknownToken { get; } = new([]) { Denial = AccessDenial.UnknownToken };
 
     /// <summary>The empty grant of every HTTP and gRPC client while the token file cannot be used.</summary>
-    public static ClientGrant UnusableTokenFile { get; } = new([]);
+    public static ClientGrant UnusableTokenFile { get; } = new([]) { Denial = AccessDenial.UnusableTokenFile };
 
     /// <summary>The empty grant of a client with a public address, on a node without a token file.</summary>
-    public static ClientGrant PublicClient { get; } = new([]);
+    public static ClientGrant PublicClient { get; } = new([]) { Denial = AccessDenial.PublicClient };
+
+    /// <summary>The reason for refusing all of the client's requests, or null if that depends on the request.</summary>
+    public AccessDenial? Denial { get; init; }
 
     /// <summary>The token's name in the token file, or null if the client has no valid token.</summary>
     public string? TokenName { get; init; }
 
     /// <summary>Whether the client has a valid token, or needs none.</summary>
-    public bool IsAuthenticated =>
-        this != MissingToken && this != UnknownToken && this != UnusableTokenFile && this != PublicClient;
+    public bool IsAuthenticated => this != MissingToken && Denial is null;
 
     /// <summary>Returns the name under which an analysis lists the sender of a request.</summary>
     public string? GetClientName(HttpContext request) => TokenName ?? request.Connection.RemoteIpAddress?.ToString();
@@ -111,9 +113,6 @@ internal sealed class ClientGrant
     private AccessDenial Deny(ClientPermissions required, string suffixIfLimited)
     {
         if (this == MissingToken) return AccessDenial.MissingToken(required);
-        if (this == UnknownToken) return AccessDenial.UnknownToken;
-        if (this == UnusableTokenFile) return AccessDenial.UnusableTokenFile;
-        if (this == PublicClient) return AccessDenial.PublicClient;
-        return AccessDenial.MissingPermission(required, _groupPermissions.Count > 0 ? suffixIfLimited : "");
+        return Denial ?? AccessDenial.MissingPermission(required, _groupPermissions.Count > 0 ? suffixIfLimited : "");
     }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 
@@ -5,14 +6,18 @@ namespace Pinyon.Server.Access;
 
 /// <summary>Recognizes the clients that are neither on this machine nor in a private network.</summary>
 /// <remarks>
-/// A server without tokens refuses them. Only the address of the connection counts, because a client can forge headers
-/// such as <c>X-Forwarded-For</c>. A proxy in a private network therefore makes all of its clients private.
+/// A server without tokens refuses them. A proxy in a private network makes all of its clients private, unless it names
+/// them in a header that <see cref="ForwardedHeaderParser"/> reads.
 /// </remarks>
 internal static class PublicClientDetector
 {
     public const string RefusalMessage =
         "This node has no tokens, so it refuses clients with public addresses. Start it with --tokens, or with "
         + "--allow-public if a firewall protects it.";
+
+    public const string PeerRefusalMessage =
+        "The address is public, and the peer port has no secret. Give all members --peer-secret-file, or "
+        + "--allow-public if a firewall protects them.";
 
     private static readonly IPNetwork[] PrivateNetworks =
     [
@@ -23,6 +28,10 @@ internal static class PublicClientDetector
         IPNetwork.Parse("100.64.0.0/10"), // Carrier-grade NAT (RFC 6598), which VPNs and Kubernetes use too
         IPNetwork.Parse("169.254.0.0/16"), // Link-local
     ];
+
+    /// <summary>Returns whether an address is public. The wildcard addresses are not.</summary>
+    public static bool IsPublic([NotNullWhen(true)] IPAddress? address) =>
+        IsPublic(address, IPAddress.Any) && !address!.Equals(IPAddress.IPv6Any);
 
     /// <summary>Returns whether a connection comes from a public address of another machine.</summary>
     /// <param name="client">The client's address, or null if it has none, as on a Unix socket.</param>

@@ -50,6 +50,9 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <inheritdoc cref="HttpSecurity.RefusesPublicClients"/>
     public bool RefusesPublicClients { get; init; }
 
+    /// <inheritdoc cref="HttpSecurity.IgnoresForwardedHeaders"/>
+    public bool IgnoresForwardedHeaders { get; init; }
+
     /// <summary>Counts and logs the unknown tokens of all ports.</summary>
     public WrongTokenReporter? WrongTokens { get; init; }
 
@@ -68,13 +71,10 @@ internal sealed partial class TokenAuthenticator : IDisposable
     public ClientGrant Authenticate(HttpContext context, string protocol)
     {
         ConnectionInfo connection = context.Connection;
-        if (RefusesPublicClients
-            && PublicClientDetector.IsPublic(connection.RemoteIpAddress, connection.LocalIpAddress))
-        {
-            return ClientGrant.PublicClient;
-        }
+        IHeaderDictionary headers = context.Request.Headers;
+        if (RefusesPublicClients && FindPublicClient(connection, headers) is { } refused) return refused;
 
-        ClientGrant grant = Authenticate(context.Request.Headers.Authorization);
+        ClientGrant grant = Authenticate(headers.Authorization);
         if (grant == ClientGrant.UnknownToken) WrongTokens?.Report(protocol, connection.RemoteIpAddress);
         return grant;
     }
@@ -93,6 +93,23 @@ internal sealed partial class TokenAuthenticator : IDisposable
 
     /// <summary>Stops polling the token file.</summary>
     public void Dispose() => _tokens?.Dispose();
+
+    private static ClientGrant? FindForwardedClient(IHeaderDictionary headers, string name, string prefix) =>
+        headers.TryGetValue(name, out StringValues lines) && ForwardedHeaderParser.HasPublicClient(lines, prefix)
+            ? new ClientGrant([]) { Denial = AccessDenial.ForwardedClient(name) }
+            : null;
+
+    private ClientGrant? FindPublicClient(ConnectionInfo connection, IHeaderDictionary headers)
+    {
+        if (PublicClientDetector.IsPublic(connection.RemoteIpAddress, connection.LocalIpAddress))
+        {
+            return ClientGrant.PublicClient;
+        }
+
+        if (IgnoresForwardedHeaders) return null;
+        return FindForwardedClient(headers, "X-Forwarded-For", prefix: "")
+            ?? FindForwardedClient(headers, "Forwarded", prefix: "for=");
+    }
 
     private TokenList Parse(byte[][] files)
     {

@@ -58,6 +58,9 @@ internal sealed class CompatibilityFlags(
     /// <summary>Whether another cache server's flags were given. Those servers store each entry once.</summary>
     public bool ImitatesCache => _cache.Length > 0;
 
+    /// <summary>Whether these flags, and not the user, have turned on <c>--insecure-peers</c>.</summary>
+    public bool ImpliesInsecurePeers { get; private set; }
+
     private bool HasMembershipProvider => settings.IsGiven("--join", "--dns", "--etcd", "--static", "--members-file");
 
     private bool HasGoPortFlag => input.Arguments.Any(argument => argument.Split('=')[0] is "-port");
@@ -223,14 +226,14 @@ internal sealed class CompatibilityFlags(
 
     /// <summary>
     /// Turns on <c>--insecure-peers</c>, which lets any machine join the cluster without authentication, but only if
-    /// the node is open to every HTTP client anyway. If client access is restricted, an attacker could bypass that
+    /// the node is open to the same HTTP clients anyway. If client access is restricted, an attacker could bypass that
     /// restriction by joining as a member.
     /// </summary>
     private void AllowInsecurePeers()
     {
         if (settings.IsGiven("--peer-secret", "--peer-secret-file", "--peer-cert", "--tokens", "--http-cert")) return;
         if (settings.TryRead("--http", Endpoint, out IPEndPoint http) && IPAddress.IsLoopback(http.Address)) return;
-        Imply("--insecure-peers", "on");
+        ImpliesInsecurePeers = Imply("--insecure-peers", "on");
     }
 
     private bool Imply(string flag, string text, params string[] causes)

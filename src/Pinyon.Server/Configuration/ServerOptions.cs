@@ -62,6 +62,12 @@ internal sealed class ServerOptions
     /// <summary>The endpoint for other members, or null if the peer port stays closed.</summary>
     public BindAddress? Peer => Node.PeerEndpoint is { } peer ? new(peer.Address, peer.Port) : null;
 
+    /// <summary>
+    /// Whether the peer port refuses public addresses. An explicit <c>--insecure-peers</c> admits them, because pods
+    /// can have global IPv6 addresses.
+    /// </summary>
+    public bool RefusesPublicPeers { get; init; }
+
     /// <summary>Whether the node uses gRPC with the members that use it too.</summary>
     public bool UsesGrpcWithPeers { get; init; }
 

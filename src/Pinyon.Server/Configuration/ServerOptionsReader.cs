@@ -144,6 +144,7 @@ internal sealed class ServerOptionsReader
             RunsScripts = _settings.Read("--scripts", Switch),
             RespCluster = ReadEndpoint("--resp-cluster"),
             RespClusterAdvertise = ReadRespClusterAdvertise(),
+            RefusesPublicPeers = _compatibility.ImpliesInsecurePeers && !_settings.Read("--allow-public", Switch),
             UsesGrpcWithPeers = _settings.Read("--peer-transport", text => OneOf(text, "tcp", "grpc")) is "grpc",
             ApiPort = ReadEndpoint("--api-port"),
             CompatibilityApis =
@@ -169,6 +170,7 @@ internal sealed class ServerOptionsReader
         _node.DescribeOption = DescribeOption;
         _errors.AddRange(PinyonOptionsValidator.FindErrors(_node));
         ValidateListeners(probe: !isCheckOnly);
+        if (options.RefusesPublicPeers) RequirePrivateAddress();
         if (options.RespCluster is not null) RequireHashTags();
         WarnAboutMemory(options);
         return options;
@@ -368,6 +370,15 @@ internal sealed class ServerOptionsReader
         _node.JoinLocal = false;
     }
 
+    /// <summary>Reports an error if members that refuse public peers would refuse this node.</summary>
+    private void RequirePrivateAddress()
+    {
+        IPAddress? advertised = MemberAddresses.ParseIPAddress(_node.AdvertisedEndpoint?.Host ?? "");
+        if (Array.Find([_node.PeerEndpoint?.Address, advertised], PublicClientDetector.IsPublic) is not { } own) return;
+        _errors.Add($"This node's address {own} is public, so anyone could join it and read and write all entries; "
+            + "use a private address, --peer-secret-file, or --allow-public if a firewall protects the node.");
+    }
+
     /// <summary>Adds the default group and the demo group, unless the configuration already defines them.</summary>
     private void AddBuiltInGroups()
     {
@@ -457,6 +468,7 @@ internal sealed class ServerOptionsReader
         return new HttpSecurity(files, tokens, ReadAllowedHosts(), tokens is not null || allowsAnonymousLeave)
         {
             RefusesPublicClients = !_settings.Read("--allow-public", Switch) && tokens is null,
+            IgnoresForwardedHeaders = _settings.Read("--ignore-forwarded", Switch),
         };
 
         TokenAuthenticator LoadTokens()

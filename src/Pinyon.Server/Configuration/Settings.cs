@@ -12,8 +12,9 @@ namespace Pinyon.Server.Configuration;
 internal static class Settings
 {
     private const string ImpliesInsecure = "On a non-loopback address, this flag turns on --insecure-peers, so any "
-        + "machine that can reach the node can join the cluster. Add --peer-secret-file to prevent that. A node with "
-        + "--tokens or --http-cert refuses to start with such an unprotected peer port.";
+        + "machine in a private network can join the cluster. Add --peer-secret-file to prevent that. Public addresses "
+        + "need --allow-public. A node with --tokens or --http-cert refuses to start with such an unprotected peer "
+        + "port.";
 
     private const string OpensToNetwork = "With 0.0.0.0 or [::], every machine in a private network that can reach "
         + "this node can read and write the cache, unless --tokens is set. Public addresses need --tokens or "
@@ -127,6 +128,9 @@ internal static class Settings
             + "such a node serves only its own machine and private networks, and answers health probes from anywhere.",
             "Anyone who reaches a client port can then read and write the cache. Use it only behind a firewall, for "
             + "example if your own machines or pods have global IPv6 addresses."),
+        new("--ignore-forwarded on|off", "Lets a node without --tokens serve requests whose X-Forwarded-For or "
+            + "Forwarded header has a public address. Connections from public addresses are still refused.",
+            "Every client that the proxy admits can then read and write the cache."),
         new("--allowed-hosts NAME,...", "The names that clients may use in the Host header, in addition to IP "
             + "addresses and the machine's local names, such as localhost and host.docker.internal. *.example.com "
             + "allows all subdomains, and * allows every name. Requests with another name fail with 403.",

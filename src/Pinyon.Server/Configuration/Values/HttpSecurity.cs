@@ -12,6 +12,9 @@ internal sealed record HttpSecurity(
 {
     /// <summary>Whether all client ports refuse clients with public addresses, apart from health probes.</summary>
     public bool RefusesPublicClients { get; init; }
+
+    /// <summary>Whether only a connection's address makes a client public, and not the headers of a proxy.</summary>
+    public bool IgnoresForwardedHeaders { get; init; }
 }
 
 /// <summary>The full paths of the PEM files for TLS on the HTTP endpoints.</summary>
