@@ -71,7 +71,8 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
         if (operation.RequestType is null) ThrowIfHasBody(context.Request);
         if (operation.Method is not "GET") ThrowIfHasUnsupportedCondition(operation, context.Request.Headers);
 
-        // 3. Decode the key, and call the handler.
+        // 3. Decode the key, and call the handler. An HTTP cache would miss later writes, so it must always ask again.
+        if (operation.Method is "GET" or "HEAD") context.Response.Headers.CacheControl = "no-cache";
         CacheKey cacheKey = operation.Template.HasKey ? RestKey.Decode(key, query) : default;
         var request = new RestRequest(context, grant, served!, cacheKey, query);
         return !operation.IsBrief && IoThread.IsInUse

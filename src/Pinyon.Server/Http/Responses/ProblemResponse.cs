@@ -43,6 +43,7 @@ internal sealed class ProblemResponse(ApiError error, string? detail = null)
         HttpResponse response = context.Response;
         response.StatusCode = error.Status;
         response.ContentType = MediaType;
+        response.Headers.CacheControl = "no-store"; // HTTP caches store a 404 by default.
         if (error.Status == StatusCodes.Status503ServiceUnavailable) response.Headers.RetryAfter = RetryAfterSeconds;
         return Line.WriteAsync(response, _body, _body.Length);
     }
