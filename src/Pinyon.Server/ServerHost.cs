@@ -171,6 +171,7 @@ internal static class ServerHost
             new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time, provider.GetService<MemoryBudget>()));
         services.AddSingleton<ReportResponseLimiter>();
         services.AddSingleton<StreamingResponse>();
+        services.AddSingleton<AbortedResponseReporter>();
         services.AddSingleton<MemberList>();
         services.AddSingleton<NodeLeaver>();
         services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.Reports);
@@ -338,6 +339,7 @@ internal static class ServerHost
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = null;
         kestrel.Limits.MinRequestBodyDataRate = null; // RequestBodyReader enforces its own minimum data rate.
+        kestrel.Limits.MinResponseDataRate = null; // WriteTimeoutPipe and GrpcCall end the responses that stall.
         kestrel.Limits.MaxRequestLineSize = MaxRequestLine;
         kestrel.Limits.MaxRequestBufferSize = MaxRequestLine;
         kestrel.Limits.MaxResponseBufferSize = MaxResponseBuffer;

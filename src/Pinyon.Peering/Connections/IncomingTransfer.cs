@@ -39,6 +39,7 @@ internal sealed class IncomingTransfer : ValueStream
     private readonly CancellationTokenSource _ended = new();
 #pragma warning restore CA2213
     private BudgetReservation _reservation = BudgetReservation.None;
+    private long _positionAtTimeout;
     private int _earlyBytes;
     private Waiter? _waiter;
     private PeerException? _failure;
@@ -57,10 +58,10 @@ internal sealed class IncomingTransfer : ValueStream
         _startedAt = connection.Time.GetTimestamp();
         _abortStalled = () => Abort(PeerFailure.TimedOut, "the transfer stalled and was cancelled to free its memory");
         _timer = connection.Time.CreateTimer(
-            static abort => ((Action)abort!)(),
-            _abortStalled,
+            static transfer => ((IncomingTransfer)transfer!).OnTimeout(),
+            this,
             TransferStart.GetTimeout(start.BodyLength),
-            Timeout.InfiniteTimeSpan);
+            TransferStart.OverdueInterval);
     }
 
     /// <summary>The ID of the request that this message is, or answers.</summary>
@@ -187,6 +188,12 @@ internal sealed class IncomingTransfer : ValueStream
         return (int)Math.Clamp(consumedBytes / horizons, MinWindowBytes, MaxWindowBytes);
     }
 
+    private void OnTimeout()
+    {
+        long position = Position;
+        if (Interlocked.Exchange(ref _positionAtTimeout, position) == position) _abortStalled();
+    }
+
     private void End() => Abort(PeerFailure.Busy, "the transfer has been closed");
 
     private void Abort(PeerFailure failure, string reason) =>
@@ -270,7 +277,8 @@ internal sealed class IncomingTransfer : ValueStream
     // Restarts the time after which the budget may abort this transfer in favor of a waiting one, and grants credit.
     private void OnProgress(int credit)
     {
-        _reservation.MarkStalled(_abortStalled);
+        bool isOverdue = Volatile.Read(ref _positionAtTimeout) > 0;
+        if (!isOverdue) _reservation.MarkStalled(_abortStalled);
         if (credit == 0) return;
         FlowControlDelay = _connection.Time.GetElapsedTime(_startedAt);
         _connection.SendCredit(Id, credit);

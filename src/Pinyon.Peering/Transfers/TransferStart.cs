@@ -13,12 +13,21 @@ internal readonly record struct TransferStart(ReadOnlyMemory<byte> Head, int Bod
 
     public const int MaxHeadLength = 64 << 10;
 
+    /// <summary>
+    /// The interval in which a transfer must progress after <see cref="GetTimeout"/> has passed. It is long, because a
+    /// value's receiver grants more credit only when its own slow client has read most of a window.
+    /// </summary>
+    public static readonly TimeSpan OverdueInterval = TimeSpan.FromMinutes(4);
+
     private const int FixedLength = 2 * sizeof(int);
 
     /// <summary>The length of the whole message, in bytes.</summary>
     public long MessageLength => (long)Head.Length + BodyLength;
 
-    /// <summary>Returns the longest time that a transfer may take: 15 seconds, and one second per megabyte.</summary>
+    /// <summary>
+    /// Returns the time for which a transfer may keep memory that others wait for: 15 seconds, and one second per
+    /// megabyte. Only a value that is being read as a stream may take longer.
+    /// </summary>
     public static TimeSpan GetTimeout(long bytes) => TimeSpan.FromSeconds(15 + (bytes >> 20));
 
     /// <summary>Decodes and validates a start frame, and copies its head.</summary>

@@ -38,6 +38,11 @@ internal sealed class CallInterceptor(GrpcErrorMapper errors) : Interceptor
         }
         catch (Exception exception)
         {
+            if (exception is IOException && !context.GetHttpContext().RequestAborted.IsCancellationRequested)
+            {
+                GrpcCall.Of(context).ReportAbortedResponse(exception.Message);
+            }
+
             throw ToRpcException(exception, context);
         }
     }

@@ -168,7 +168,8 @@ internal sealed partial class HttpFrontEnd(
                 LogRejected(logger, context.Request.Method, badRequest.StatusCode, badRequest.Message);
                 return new RequestError(badRequest.StatusCode, badRequest.Message);
             case IOException interrupted:
-                LogTransferInterrupted(logger, interrupted.Message);
+                if (!context.Response.HasStarted) LogTransferInterrupted(logger, interrupted.Message);
+                else context.Features.Get<AbortedResponseReporter>()?.Report(interrupted.Message);
                 return new RequestError(StatusCodes.Status502BadGateway, ApiException.IncompleteValueMessage)
                 {
                     Kind = ApiError.OwnerUnreachable, // The REST API sends this error's status, which allows a retry.

@@ -18,6 +18,10 @@ internal static class LoadBufferAllocator
 
     private static readonly OrderedLock AllocationLock = new();
     private static long _collectedAt;
+    private static long _refusedAt;
+
+    /// <summary>Whether a load has waited for space within the last second.</summary>
+    public static bool HasWaiters => TimeProvider.System.GetElapsedTime(Volatile.Read(ref _refusedAt)).TotalSeconds < 1;
 
     /// <summary>Returns a buffer of <paramref name="length"/> bytes as soon as the heap has space for it.</summary>
     public static async ValueTask<byte[]> AllocateAsync(int length, CancellationToken cancellationToken)
@@ -64,7 +68,9 @@ internal static class LoadBufferAllocator
             if (TimeProvider.System.GetElapsedTime(_collectedAt) < RetryDelay) return false;
             GC.Collect();
             _collectedAt = TimeProvider.System.GetTimestamp();
-            return HasSpaceFor(length);
+            if (HasSpaceFor(length)) return true;
+            Volatile.Write(ref _refusedAt, _collectedAt);
+            return false;
         }
     }
 

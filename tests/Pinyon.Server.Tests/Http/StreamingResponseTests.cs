@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Hosting.Internal;
@@ -60,7 +61,7 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
-    public Task A_client_that_reads_a_value_too_slowly_is_disconnected() =>
+    public Task A_client_that_does_not_read_a_value_is_disconnected() =>
         ShouldAbortAsync((streaming, context) =>
             streaming.SendAsync(context, new MemoryStream(new byte[10 << 20]), 10 << 20));
 
@@ -107,8 +108,7 @@ public sealed class StreamingResponseTests
         {
             using BatchReservation memory = new BatchLimiter(1 << 20, _time).TryReserve(1 << 20)!;
             await streaming.SendJsonAsync(
-                context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, 10 << 20,
-                memory);
+                context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, memory);
         });
 
     [Fact]
@@ -125,7 +125,7 @@ public sealed class StreamingResponseTests
         Task<BatchReservation> waiting = batches.ReservePageAsync(cancellation).AsTask();
         var body = new BatchGetResponse { Results = [new() { Found = true, Value = new byte[1 << 20] }] };
         Task sending = new StreamingResponse(_time)
-            .SendJsonAsync(context, body, RestJsonContext.Strict.BatchGetResponse, 1 << 20, memory);
+            .SendJsonAsync(context, body, RestJsonContext.Strict.BatchGetResponse, memory);
 
         Task<ReadResult> ReadAsync() =>
             pipe.Reader.ReadAsync(cancellation).AsTask().WaitAsync(TimeSpan.FromSeconds(30), cancellation);
@@ -147,6 +147,34 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
+    public async Task A_steady_reader_of_a_batch_needs_a_minimum_rate_only_while_another_request_waits()
+    {
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+        var batches = new BatchLimiter(2 << 20, _time);
+        using BatchReservation memory = await batches.ReservePageAsync(cancellation);
+        bool isAborted = false;
+        memory.BeginSending(() => isAborted = true, _time);
+
+        ReadFor(seconds: 60);
+        isAborted.ShouldBeFalse();
+        Task<BatchReservation> waiting = batches.ReservePageAsync(cancellation).AsTask();
+        ReadFor(seconds: 1);
+
+        isAborted.ShouldBeTrue();
+        memory.Dispose();
+        (await waiting).Dispose();
+
+        void ReadFor(int seconds)
+        {
+            for (int i = 0; i < 2 * seconds; i++)
+            {
+                memory.OnSent(BatchReservation.MinProgressBytes);
+                _time.Advance(TimeSpan.FromMilliseconds(500));
+            }
+        }
+    }
+
+    [Fact]
     public async Task A_client_that_does_not_read_the_OpenAPI_document_is_disconnected()
     {
         var streaming = new StreamingResponse(_time);
@@ -163,17 +191,17 @@ public sealed class StreamingResponseTests
     private async Task ShouldAbortAsync(Func<StreamingResponse, HttpContext, Task> send)
     {
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 0));
-        var context = new DefaultHttpContext();
-        var aborted = new Aborted();
-        context.Features.Set<IHttpRequestLifetimeFeature>(aborted);
-        context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
+        await using var connection = new DefaultConnectionContext { Transport = new Duplex(pipe.Reader, pipe.Writer) };
+        var context = new DefaultHttpContext { RequestAborted = connection.ConnectionClosed };
+        context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(new WriteTimeoutPipe(connection, null, _time)));
         Task sending = send(new StreamingResponse(_time), context);
+        _time.Advance(TimeSpan.FromSeconds(59));
         sending.IsCompleted.ShouldBeFalse();
 
-        _time.Advance(TimeSpan.FromSeconds(20));
+        _time.Advance(TimeSpan.FromSeconds(1));
 
-        await sending.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
-        aborted.IsAborted.ShouldBeTrue();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(
+            () => sending.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken));
     }
 
     private async Task<byte[]> SendAsync(
@@ -197,6 +225,8 @@ public sealed class StreamingResponseTests
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
             base.ReadAsync(buffer[..Math.Min(buffer.Length, 50_021)], cancellationToken);
     }
+
+    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
     private sealed class Aborted : IHttpRequestLifetimeFeature
     {

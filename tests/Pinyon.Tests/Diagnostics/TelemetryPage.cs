@@ -53,6 +53,7 @@ internal static class TelemetryPage
         | `pinyon.resp.connections.dropped` | counter | Redis clients that were closed for exceeding a limit. |
         | `pinyon.resp.connections.rejected` | counter | Redis clients that were refused at the connection limit. |
         | `pinyon.resp.errors` | counter | Error replies to Redis clients. |
+        | `pinyon.responses.aborted` | counter | HTTP and gRPC responses that were aborted, mostly for slow clients. |
         | `pinyon.tokens.rejected` | counter | Unknown tokens that clients have sent to any port of a server. |
 
         """;

@@ -308,9 +308,18 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         bool isReserved = reply.Reservation != BudgetReservation.None;
         long bytes = TransferOverheadBytes + (isReserved ? 0 : transfer.MemoryBytes + requestBytes);
         AddTransferBytes(bytes);
+        long unsentBytes = transfer.UnsentBytes;
         _writer.StartTransfer(requestId, FrameType.LargeReply, transfer);
         TimeSpan timeout = TransferStart.GetTimeout(transfer.MessageLength);
-        if (!await transfer.Ended.CompletesWithinAsync(timeout, context.Time, CancellationToken.None)) abort();
+        while (!await transfer.Ended.CompletesWithinAsync(timeout, context.Time, CancellationToken.None))
+        {
+            // The budget may now abort the transfer at any time.
+            transfer.OnProgress = null;
+            if (transfer.UnsentBytes == unsentBytes) abort();
+            unsentBytes = transfer.UnsentBytes;
+            timeout = TransferStart.OverdueInterval;
+        }
+
         AddTransferBytes(-bytes);
         if (transfer.UnsentBytes == 0) return;
         connection.Reject(requestId, RejectionCode.ReplyLost, "The value was replaced, or was read too slowly.");

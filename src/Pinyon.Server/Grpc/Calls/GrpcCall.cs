@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Grpc.Calls;
 
@@ -33,6 +34,10 @@ internal sealed class GrpcCall
 
     /// <summary>The timestamp at which the call times out, or <see cref="long.MaxValue"/>.</summary>
     private long _timesOutAt;
+
+    /// <summary>The timestamp from which the response is aborted if loads wait for memory.</summary>
+    private long _overdueAt = long.MaxValue;
+    private volatile bool _hasClientRead;
     private ClientConnectionLimiter.Permit? _permit;
     private volatile PipeReader? _discardedRequest;
     private bool _isExecuting;
@@ -91,25 +96,22 @@ internal sealed class GrpcCall
     /// <summary>Acquires a permit for the call. Returns false if all permits belong to active calls.</summary>
     public bool TryAdmit(ClientConnectionLimiter calls)
     {
-        _permit = calls.TryAcquire(Abort);
+        _permit = calls.TryAcquire(Evict);
         return _permit is not null;
     }
 
     /// <summary>Replaces the time after which the call is aborted. The connection checks it once a second.</summary>
-    public void SetTimeout(TimeSpan timeout)
-    {
-        long timesOutAt = timeout == Timeout.InfiniteTimeSpan
-            ? long.MaxValue
-            : _time.GetTimestamp() + (long)(timeout.TotalSeconds * _time.TimestampFrequency);
-        Volatile.Write(ref _timesOutAt, timesOutAt);
-    }
+    public void SetTimeout(TimeSpan timeout) => Volatile.Write(ref _timesOutAt, GetTimestampAfter(timeout));
 
     /// <summary>Aborts the call, once for each timeout, if that has passed. It can be called on any thread.</summary>
     public void CheckTimeout()
     {
+        long now = _time.GetTimestamp();
+        if (now >= Volatile.Read(ref _overdueAt) && LoadBufferAllocator.HasWaiters) Evict();
         long timesOutAt = Volatile.Read(ref _timesOutAt);
-        if (timesOutAt > _time.GetTimestamp()) return;
-        if (Interlocked.CompareExchange(ref _timesOutAt, long.MaxValue, timesOutAt) == timesOutAt) Abort();
+        if (timesOutAt > now) return;
+        if (Interlocked.CompareExchange(ref _timesOutAt, long.MaxValue, timesOutAt) != timesOutAt) return;
+        Abort(AbortedResponseReporter.Stalled);
     }
 
     /// <summary>Marks the call as active, and stops its timeout.</summary>
@@ -136,16 +138,33 @@ internal sealed class GrpcCall
         _isExecuting = false;
     }
 
-    /// <summary>Releases the request, and limits the time in which the client must read the response.</summary>
+    /// <summary>Releases the request, and limits the time until the client starts to read the response.</summary>
     public void BeginSending(long bytes)
     {
-        ResponseBytes = bytes;
+        ResponseBytes += bytes;
         Body?.Dispose();
         Body = null;
         Value = null;
-        Memory?.BeginSending(Abort);
+        Memory?.BeginSending(Evict, _time);
         BeginWaiting();
-        SetTimeout(TransferTimeout.ForSize(bytes));
+        TimeSpan timeout = TransferTimeout.ForSize(ResponseBytes);
+        if (bytes > 0) Volatile.Write(ref _overdueAt, GetTimestampAfter(timeout));
+        if (!_hasClientRead) SetTimeout(timeout);
+    }
+
+    /// <summary>Records that the client has accepted a part of the response. Calls must not overlap.</summary>
+    public void OnSent(int bytes)
+    {
+        if (ResponseBytes == 0) return;
+        _hasClientRead = true;
+        SetTimeout(TransferTimeout.StallTimeout);
+        Memory?.OnSent(bytes);
+    }
+
+    /// <summary>Counts the response as aborted, if the call has started to send one.</summary>
+    public void ReportAbortedResponse(string reason)
+    {
+        if (ResponseBytes > 0) _connection.AbortedResponses?.Report(reason);
     }
 
     /// <summary>
@@ -207,8 +226,14 @@ internal sealed class GrpcCall
         _connection.Quota.Release();
     }
 
+    private long GetTimestampAfter(TimeSpan timeout) => timeout == Timeout.InfiniteTimeSpan
+        ? long.MaxValue
+        : _time.GetTimestamp() + (long)(timeout.TotalSeconds * _time.TimestampFrequency);
+
+    private void Evict() => Abort(AbortedResponseReporter.Contended);
+
     /// <summary>Resets the call, unless its response has been sent. It can be called on any thread.</summary>
-    private void Abort()
+    private void Abort(string reason)
     {
         // A refused upload needs no reset, because it ends with its status as soon as it stops discarding.
         if (_discardedRequest is { } input)
@@ -224,6 +249,8 @@ internal sealed class GrpcCall
             _isAborted = true;
             errorCode = IsRepeatable ? RefusedStream : EnhanceYourCalm;
         }
+
+        ReportAbortedResponse(reason);
 
         // On a connection that cannot send, a reset would neither reach the client nor free the response.
         if (_connection.Flush.IsCompleted) _stream.Reset(errorCode);

@@ -28,6 +28,7 @@ internal sealed class GrpcConnection : IDisposable
     {
         _context = context;
         Permit = context.Features.Get<ClientConnectionLimiter.Permit>();
+        AbortedResponses = context.Features.Get<AbortedResponseReporter>();
         Permit?.Charge(Http2MemoryMeter.ConnectionBytes);
         _meter = new Http2MemoryMeter(Permit, time);
         _output = new Http2OutputMonitor(context.Transport, EndStream, OnDataSent);
@@ -38,6 +39,8 @@ internal sealed class GrpcConnection : IDisposable
     }
 
     public ClientConnectionLimiter.Permit? Permit { get; }
+
+    public AbortedResponseReporter? AbortedResponses { get; }
 
     public Http2CallLimiter.ConnectionQuota Quota { get; }
 
@@ -118,6 +121,6 @@ internal sealed class GrpcConnection : IDisposable
     {
         GrpcCall? call;
         using (_lock.Enter()) call = _openStreams.GetValueOrDefault(streamId).Call;
-        call?.Memory?.OnSent(bytes);
+        call?.OnSent(bytes);
     }
 }

@@ -11,6 +11,9 @@ internal sealed class BatchReservation(MemoryBudget budget, BudgetReservation in
     private BudgetReservation? _extension;
     private volatile Action? _abort;
     private int _bytesSinceProgress;
+    private TimeProvider? _time;
+    private long _sentBytes;
+    private long _startedAt;
 
     /// <summary>The part of the initial reservation that is for the values of a batch get, in bytes.</summary>
     public long ValueBytes { get; init; }
@@ -30,15 +33,19 @@ internal sealed class BatchReservation(MemoryBudget budget, BudgetReservation in
     }
 
     /// <summary>
-    /// Records that the request now waits for its client to read the response. If the client makes no progress for
-    /// <see cref="MemoryBudget.StallTimeout"/> while other requests wait for memory, <paramref name="abort"/> runs.
+    /// Records that the request now waits for its client to read the response. While other requests wait for memory,
+    /// <paramref name="abort"/> runs if the client makes no progress for <see cref="MemoryBudget.StallTimeout"/>, or
+    /// exceeds the <see cref="TransferTimeout"/>. Only the first call has an effect.
     /// </summary>
     /// <param name="abort">Aborts the response. It runs on any thread, and possibly just after the response.</param>
-    public void BeginSending(Action abort)
+    /// <param name="time">The clock for the client's rate.</param>
+    public void BeginSending(Action abort, TimeProvider time)
     {
+        if (_abort is not null) return;
+        _time = time;
+        _startedAt = time.GetTimestamp();
         _abort = abort;
-        initial.MarkStalled(abort);
-        _extension?.MarkStalled(abort);
+        RestartStall(abort);
     }
 
     /// <summary>Records that the client has accepted a part of the response. Calls must not overlap.</summary>
@@ -46,13 +53,20 @@ internal sealed class BatchReservation(MemoryBudget budget, BudgetReservation in
     {
         _bytesSinceProgress += bytes;
         if (_bytesSinceProgress < MinProgressBytes || _abort is not { } abort) return;
+        _sentBytes += _bytesSinceProgress;
         _bytesSinceProgress = 0;
-        BeginSending(abort);
+        if (_time!.GetElapsedTime(_startedAt) < TransferTimeout.ForSize(_sentBytes)) RestartStall(abort);
     }
 
     public void Dispose()
     {
         _extension?.Dispose();
         initial.Dispose();
+    }
+
+    private void RestartStall(Action abort)
+    {
+        initial.MarkStalled(abort);
+        _extension?.MarkStalled(abort);
     }
 }

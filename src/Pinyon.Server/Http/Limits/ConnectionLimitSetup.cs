@@ -64,6 +64,7 @@ internal static class ConnectionLimitSetup
     {
         using ClientConnectionLimiter.Permit? permit = connection.Features.Get<ClientConnectionLimiter.Permit>();
         var time = listen.ApplicationServices.GetRequiredService<TimeProvider>();
+        connection.Features.Set(listen.ApplicationServices.GetRequiredService<AbortedResponseReporter>());
         var output = new WriteTimeoutPipe(connection, permit, time);
         connection.Transport = output;
         if (permit is not null) connection.Features.Set(new RequestHeadMeter(permit));

@@ -22,9 +22,8 @@ internal sealed class WriteTimeoutPipe(
     /// <summary>The most output that the process and the kernel buffer for a client that does not read.</summary>
     private const int MaxBufferedBytes = 3 * ConnectionLimitSetup.DefaultSendBufferSize;
 
-    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(60);
-
     private readonly PipeWriter _output = connection.Transport.Output;
+    private readonly AbortedResponseReporter? _aborted = connection.Features.Get<AbortedResponseReporter>();
     private long _chargedUpTo = UnchargedBytes;
 
     public PipeReader Input { get; } = connection.Transport.Input;
@@ -86,6 +85,12 @@ internal sealed class WriteTimeoutPipe(
         // longest-idle connection is closed first, so this protects a client that is still reading.
         permit?.MarkActive();
         permit?.MarkIdle();
-        return time.CreateTimer(_ => connection.Abort(), state: null, WriteTimeout, Timeout.InfiniteTimeSpan);
+        return time.CreateTimer(_ => Abort(), state: null, TransferTimeout.StallTimeout, Timeout.InfiniteTimeSpan);
+    }
+
+    private void Abort()
+    {
+        _aborted?.Report(AbortedResponseReporter.Stalled);
+        connection.Abort();
     }
 }

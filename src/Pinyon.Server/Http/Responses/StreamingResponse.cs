@@ -4,6 +4,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Http.Responses;
 
@@ -11,7 +12,11 @@ namespace Pinyon.Server.Http.Responses;
 /// Sends values and JSON to HTTP clients in bounded memory. A value of up to 256 KB goes out in one write if its memory
 /// can be reserved. Any other value is streamed in chunks, each only after the client has accepted the previous one.
 /// </summary>
-/// <param name="time">The clock for the timeout that disconnects slow clients.</param>
+/// <remarks>
+/// A slow client is disconnected only while other requests wait for memory. <see cref="WriteTimeoutPipe"/> disconnects
+/// a client that has stopped reading.
+/// </remarks>
+/// <param name="time">The clock for the <see cref="TransferTimeout"/>.</param>
 /// <param name="requestMemory">The budget of which the memory for large writes is a part, or null.</param>
 internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? requestMemory = null)
 {
@@ -38,6 +43,8 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
 
     /// <summary>The JSON that a connection may buffer without a reservation or a timeout, in bytes.</summary>
     private const int JsonChunkSize = 32 << 10;
+
+    private static readonly TimeSpan ContentionCheckInterval = TimeSpan.FromSeconds(1);
 
     private static readonly JsonWriterOptions JsonOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
@@ -75,7 +82,7 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         await SendAsync(context, new CacheEntry { Stream = value }, length, buffer, ValueFraming.None);
     }
 
-    /// <summary>Sends bytes that all clients share, always in chunks and within a timeout.</summary>
+    /// <summary>Sends bytes that all clients share, always in chunks.</summary>
     public async Task SendSharedAsync(HttpContext context, ReadOnlyMemory<byte> bytes)
     {
         using var buffer = new ValueBuffer();
@@ -83,18 +90,17 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     }
 
     /// <summary>
-    /// Sends a large JSON response as it is serialized. Disconnects a client that reads too slowly, or that stalls
-    /// while other requests wait for <paramref name="memory"/>.
+    /// Sends a large JSON response as it is serialized. Disconnects a client that reads slowly while other
+    /// requests wait for <paramref name="memory"/>.
     /// </summary>
     /// <param name="context">The HTTP request and response.</param>
     /// <param name="body">The object to serialize.</param>
     /// <param name="type">The object's JSON metadata.</param>
-    /// <param name="bytes">The approximate size of the response, which determines the timeout.</param>
     /// <param name="memory">The memory that the response holds until it has been sent.</param>
-    public Task SendJsonAsync<T>(HttpContext context, T body, JsonTypeInfo<T> type, long bytes, BatchReservation memory)
+    public Task SendJsonAsync<T>(HttpContext context, T body, JsonTypeInfo<T> type, BatchReservation memory)
     {
         context.Response.ContentType = JsonContentType;
-        return SendReservedAsync(context, bytes, memory, async cancellationToken =>
+        return SendReservedAsync(context, memory, async cancellationToken =>
         {
             await using var output = new ProgressReportingStream(context.Response.Body, memory);
             await JsonSerializer.SerializeAsync(output, body, type, cancellationToken);
@@ -105,7 +111,7 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     /// <summary>Sends JSON as it is written, with the limits of <see cref="SendJsonAsync"/>.</summary>
     /// <param name="context">The HTTP request and response.</param>
     /// <param name="write">Writes the JSON, and yields the number of each item wherever the writing can pause.</param>
-    /// <param name="bytes">The approximate size of the response, which determines the timeout.</param>
+    /// <param name="bytes">The approximate size of the response.</param>
     /// <param name="memory">The memory that the response holds until it has been sent.</param>
     public async Task WriteJsonAsync(
         HttpContext context, Func<Utf8JsonWriter, IEnumerable<int>> write, long bytes, BatchReservation memory)
@@ -118,7 +124,7 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         using IEnumerator<int> items = write(json).GetEnumerator();
         if (WriteChunk() is { } firstBytes)
         {
-            await SendReservedAsync(context, bytes, memory, async cancellationToken =>
+            await SendReservedAsync(context, memory, async cancellationToken =>
             {
                 for (int? written = firstBytes; written is not null; written = WriteChunk())
                 {
@@ -152,7 +158,7 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         context.Response.ContentLength = length;
         if (HttpMethods.IsHead(context.Request.Method)) return Task.CompletedTask;
 
-        return SendReservedAsync(context, length, memory, async cancellationToken =>
+        return SendReservedAsync(context, memory, async cancellationToken =>
         {
             PipeWriter writer = context.Response.BodyWriter;
             foreach (ReadOnlyMemory<byte> part in parts)
@@ -171,19 +177,18 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     }
 
     private async Task SendReservedAsync(
-        HttpContext context, long bytes, BatchReservation memory, Func<CancellationToken, Task> writeBody)
+        HttpContext context, BatchReservation memory, Func<CancellationToken, Task> writeBody)
     {
-        using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(bytes), time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
         try
         {
             await context.Response.StartAsync(linked.Token);
-            memory.BeginSending(() => CancelUnlessDisposed(timeout));
+            memory.BeginSending(() => CancelUnlessDisposed(linked), time);
             await writeBody(linked.Token);
         }
-        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        catch (OperationCanceledException) when (IsEvicted(context, linked))
         {
-            context.Abort();
+            AbortEvicted(context);
         }
     }
 
@@ -238,8 +243,9 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
 
         // The socket of a fast client can accept every chunk at once.
         if (IoThreadLimits.MustLeaveToCopy(length)) await IoThread.LeaveAsync();
-        using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(length), time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
+        using ITimer overdue =
+            time.CreateTimer(CancelIfLoadsWait, linked, TransferTimeout.ForSize(length), ContentionCheckInterval);
         int activeResponses = Interlocked.Increment(ref _activeResponses);
         bool usesLargeBuffers = activeResponses <= MaxLargeBufferResponses && length > SmallChunkSize;
         try
@@ -261,9 +267,9 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
             writer.Write(framing.Suffix.Span);
             await writer.FlushAsync(linked.Token);
         }
-        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        catch (OperationCanceledException) when (IsEvicted(context, linked))
         {
-            context.Abort(); // The client is reading too slowly.
+            AbortEvicted(context);
         }
         finally
         {
@@ -275,11 +281,27 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         }
     }
 
-    private static void CancelUnlessDisposed(CancellationTokenSource timeout)
+    // Returns whether a response was cancelled to free its memory, and not by its client.
+    private static bool IsEvicted(HttpContext context, CancellationTokenSource response) =>
+        response.IsCancellationRequested && !context.RequestAborted.IsCancellationRequested;
+
+    private static void AbortEvicted(HttpContext context)
+    {
+        context.Features.Get<AbortedResponseReporter>()?.Report(AbortedResponseReporter.Contended);
+        context.Abort();
+    }
+
+    // A loaded value can be in the heap. The store and the message budget take their own memory back when they need it.
+    private static void CancelIfLoadsWait(object? response)
+    {
+        if (LoadBufferAllocator.HasWaiters) CancelUnlessDisposed((CancellationTokenSource)response!);
+    }
+
+    private static void CancelUnlessDisposed(CancellationTokenSource response)
     {
         try
         {
-            timeout.Cancel();
+            response.Cancel();
         }
         catch (ObjectDisposedException)
         {

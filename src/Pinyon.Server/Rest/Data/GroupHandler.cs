@@ -20,8 +20,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             Keys = [.. page.Keys.Select(ToScannedKey)],
             Cursor = page.IsLast ? null : page.Next.ToString(),
         };
-        await streaming.SendJsonAsync(
-            request.Context, response, RestJsonContext.Strict.ScanKeysResponse, EntryScanPage.MaxBytes, memory);
+        await streaming.SendJsonAsync(request.Context, response, RestJsonContext.Strict.ScanKeysResponse, memory);
     }
 
     public async Task ScanEntriesAsync(RestRequest request)
@@ -41,8 +40,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             request.Context.Response.Headers[RestHeaders.NextCursor] = Uri.EscapeDataString(cursor);
         }
 
-        await streaming.SendJsonAsync(
-            request.Context, response, RestJsonContext.Strict.ScanEntriesResponse, EntryScanPage.MaxBytes, memory);
+        await streaming.SendJsonAsync(request.Context, response, RestJsonContext.Strict.ScanEntriesResponse, memory);
     }
 
     public static async Task InvalidateAsync(RestRequest request)
