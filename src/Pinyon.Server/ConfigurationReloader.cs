@@ -70,6 +70,8 @@ internal sealed partial class ConfigurationReloader(
             bool isRequested = Interlocked.Exchange(ref _isRequested, false);
             if (isRequested || _haveFilesChanged || _problem is not null) Reload(isRequested);
 
+            groups.ReturnSurplusDescriptors();
+
             // A replaced connection file can name another database.
             foreach (GroupOptions group in _declared.Values.Where(groups.UpdateOriginVersion))
             {
@@ -97,6 +99,12 @@ internal sealed partial class ConfigurationReloader(
         if (count > running.Node.MemoryPlan.MaxGroups)
         {
             Report($"{count} groups do not fit beside the entries. Restart the node to add them.", isRequested);
+            return;
+        }
+
+        if (next.Groups.Sum(group => group.MinOpenFiles) > running.OriginDescriptors)
+        {
+            Report("The origins need more file descriptors than clients leave. Restart the node.", isRequested);
             return;
         }
 

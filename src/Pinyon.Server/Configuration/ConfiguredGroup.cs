@@ -32,6 +32,9 @@ internal sealed class ConfiguredGroup
     /// <summary>The memory of an SQL load as a multiple of its value: the driver's row, UTF-16 and UTF-8.</summary>
     private const int SqlValueCopies = 4;
 
+    /// <summary>The loads for which an origin needs descriptors. At least half of them are guaranteed to it.</summary>
+    private const int MinLoads = 8;
+
     private static readonly string[] ConnectionKeys = ["Connection", "ConnectionFile", "ConnectionEnv"];
 
     private readonly ConfiguredHeader[] _headers;
@@ -112,7 +115,12 @@ internal sealed class ConfiguredGroup
         _headers.Select(header => header.Secret).Append(_connection).Append(CaFile).OfType<Secret>();
 
     /// <summary>The maximum number of files and sockets that the group's loads have open at once.</summary>
-    public long MaxOpenFiles => (long)Options.MaxConcurrentLoads * this switch
+    public long MaxOpenFiles => (long)Options.MaxConcurrentLoads * OpenFilesPerLoad;
+
+    /// <summary>The part of <see cref="MaxOpenFiles"/> without which the origin is not accepted.</summary>
+    public int MinOpenFiles => Math.Min(Options.MaxConcurrentLoads, MinLoads) * OpenFilesPerLoad;
+
+    public int OpenFilesPerLoad => this switch
     {
         { Database: not null } => SqlLoaderOptions.FileDescriptorsPerLoad,
         { Origin: null, Directory: null } => 0,

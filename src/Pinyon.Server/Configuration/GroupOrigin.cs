@@ -14,13 +14,15 @@ internal sealed class GroupOrigin : IDisposable
     private readonly OrderedLock _lock = new();
     private readonly ILogger _logger;
     private readonly OriginLog _log;
+    private readonly OriginDescriptorBudget _descriptors;
     private readonly TimeProvider _time;
     private volatile FileReloader<IOriginLoader>? _files;
     private volatile SharedLoader? _current;
 
     /// <inheritdoc cref="Configure"/>
-    public GroupOrigin(ConfiguredGroup group, ILogger logger, TimeProvider time)
+    public GroupOrigin(ConfiguredGroup group, OriginDescriptorBudget descriptors, ILogger logger, TimeProvider time)
     {
+        _descriptors = descriptors;
         _logger = logger;
         _log = new OriginLog(group.Options.Name, logger);
         _time = time;
@@ -53,11 +55,22 @@ internal sealed class GroupOrigin : IDisposable
         IOriginLoader Read(byte[][] files)
         {
             foreach ((Secret secret, byte[] content) in secrets.Zip(files)) secret.Update(content);
-            var next = new SharedLoader(group, group.CreateLoader(_log, _time));
-            Replace(next, hasNewSettings: isFirstRead);
+            var next = new SharedLoader(group, group.CreateLoader(_log, _time), _descriptors);
+
+            // The last poll of the previous settings' files must not bring those settings back.
+            Replace(next, () => isFirstRead || group == Group);
             isFirstRead = false;
             return next.Loader;
         }
+    }
+
+    /// <summary>Closes the connections if other origins need their descriptors. Call it every second.</summary>
+    public void ReturnSurplusDescriptors()
+    {
+        SharedLoader surplus = Current;
+        if (!surplus.Descriptors.CheckSurplus()) return;
+        var next = new SharedLoader(surplus.Group, surplus.Group.CreateLoader(_log, _time), _descriptors);
+        Replace(next, () => _current == surplus);
     }
 
     /// <inheritdoc cref="CacheLoader"/>
@@ -65,13 +78,18 @@ internal sealed class GroupOrigin : IDisposable
     {
         SharedLoader shared = Current;
         while (!shared.TryAcquire()) shared = Current;
+        bool hasDescriptors = false;
         try
         {
+            await shared.Descriptors.AcquireAsync(cancellationToken);
+            hasDescriptors = true;
+
             // Nothing after the load can block, so it needs no loader thread.
             return await shared.Loader.LoadAsync(key, context, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
+            if (hasDescriptors) shared.Descriptors.Release();
             shared.Release();
         }
     }
@@ -82,13 +100,12 @@ internal sealed class GroupOrigin : IDisposable
         Loader.Dispose();
     }
 
-    private void Replace(SharedLoader next, bool hasNewSettings)
+    private void Replace(SharedLoader next, Func<bool> isNewest)
     {
         SharedLoader? unused = next;
         using (_lock.Enter())
         {
-            // The last poll of the previous settings' files must not bring those settings back.
-            if (hasNewSettings || next.Group == Group)
+            if (isNewest())
             {
                 unused = _current;
                 _current = next;
@@ -99,13 +116,16 @@ internal sealed class GroupOrigin : IDisposable
     }
 
     /// <summary>Counts the running loads of a loader, plus one while it is the current loader.</summary>
-    private sealed class SharedLoader(ConfiguredGroup group, IOriginLoader loader)
+    private sealed class SharedLoader(ConfiguredGroup group, IOriginLoader loader, OriginDescriptorBudget budget)
     {
         private int _users = 1;
 
         public ConfiguredGroup Group => group;
 
         public IOriginLoader Loader => loader;
+
+        public OriginDescriptorBudget.Share Descriptors { get; } =
+            budget.Add(group.Options.MaxConcurrentLoads, group.OpenFilesPerLoad);
 
         /// <summary>Returns false if the loader has been replaced and disposed.</summary>
         public bool TryAcquire()
@@ -120,7 +140,9 @@ internal sealed class GroupOrigin : IDisposable
 
         public void Release()
         {
-            if (Interlocked.Decrement(ref _users) == 0) loader.Dispose();
+            if (Interlocked.Decrement(ref _users) > 0) return;
+            loader.Dispose();
+            Descriptors.Dispose();
         }
     }
 }

@@ -8,11 +8,16 @@ namespace Pinyon.Server.Configuration;
 /// <summary>Creates and owns the origins of the server's groups.</summary>
 internal sealed class ServerGroups : IDisposable
 {
+    private static readonly HealthProblem DescriptorShortage = new(
+        HealthProblem.ConnectionLimit,
+        "Loads have waited for file descriptors in the last minute. Raise the limit on open files (ulimit -n).");
+
     private readonly ConcurrentDictionary<string, GroupOrigin> _origins = new(StringComparer.Ordinal);
 
     /// <summary>The latest <see cref="ConfiguredGroup.SettingText"/> of each group.</summary>
     private readonly Dictionary<string, string> _settingTexts = new(StringComparer.Ordinal);
 
+    private readonly OriginDescriptorBudget _descriptors;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
 
@@ -20,6 +25,7 @@ internal sealed class ServerGroups : IDisposable
     {
         _logger = logger ?? NullLogger<ServerGroups>.Instance;
         _time = time;
+        _descriptors = new OriginDescriptorBudget(options.OriginDescriptors, time);
         All = [.. options.Node.Groups.Select(group => group.Clone())];
         foreach (ConfiguredGroup configured in options.Groups)
         {
@@ -30,8 +36,9 @@ internal sealed class ServerGroups : IDisposable
     /// <summary>The options of every group with which the node starts, with their loaders.</summary>
     public IReadOnlyList<GroupOptions> All { get; }
 
-    /// <summary>The credential files that cannot be used, and the origins whose headers prevent caching.</summary>
-    public IEnumerable<HealthProblem> Problems => _origins.Values.SelectMany(FindProblems);
+    /// <summary>Unusable credential files, headers that prevent caching, and a lack of file descriptors.</summary>
+    public IEnumerable<HealthProblem> Problems => _origins.Values.SelectMany(FindProblems)
+        .Concat(_descriptors.WasShortWithin(TimeSpan.FromMinutes(1)) ? [DescriptorShortage] : []);
 
     /// <summary>Creates or changes the origin of a group, if it has one. Calls must not overlap.</summary>
     /// <param name="configured">The group's settings.</param>
@@ -45,7 +52,7 @@ internal sealed class ServerGroups : IDisposable
         {
             if (!_origins.TryGetValue(group.Name, out GroupOrigin? origin))
             {
-                _origins[group.Name] = origin = new GroupOrigin(configured, _logger, _time);
+                _origins[group.Name] = origin = new GroupOrigin(configured, _descriptors, _logger, _time);
             }
             else if (isChanged)
             {
@@ -72,6 +79,12 @@ internal sealed class ServerGroups : IDisposable
         bool isChanged = version != group.OriginVersion;
         group.OriginVersion = version;
         return isChanged;
+    }
+
+    /// <inheritdoc cref="GroupOrigin.ReturnSurplusDescriptors"/>
+    public void ReturnSurplusDescriptors()
+    {
+        foreach (GroupOrigin origin in _origins.Values) origin.ReturnSurplusDescriptors();
     }
 
     public void Dispose()

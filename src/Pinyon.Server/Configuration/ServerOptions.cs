@@ -1,4 +1,5 @@
 using System.Net;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.KeyEvents;
 using Pinyon.Server.Configuration.Values;
 
@@ -98,6 +99,10 @@ internal sealed class ServerOptions
     public required bool IsCheckOnly { get; init; }
 
     public required int MaxConnections { get; init; }
+
+    /// <summary>The file descriptors that all origins share, including those that a reload adds.</summary>
+    public int OriginDescriptors =>
+        FileDescriptorBudget.GetClientConnections(Input.MaxDescriptors, loaderFiles: 0) - MaxConnections;
 
     public required long MaxBodyBytes { get; init; }
 

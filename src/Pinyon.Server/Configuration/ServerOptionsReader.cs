@@ -522,7 +522,8 @@ internal sealed class ServerOptionsReader
     private int ReadMaxConnections()
     {
         const string Flag = "--max-connections";
-        int loaderFiles = (int)Math.Min(_groups.Sum(group => group.MaxOpenFiles), _input.MaxDescriptors);
+        int minLoaderFiles = _groups.Sum(group => group.MinOpenFiles);
+        int loaderFiles = _settings.IsGiven(Flag) ? minLoaderFiles : Math.Max(minLoaderFiles, GetDefaultLoaderFiles());
         int available = FileDescriptorBudget.GetClientConnections(_input.MaxDescriptors, loaderFiles);
         int wanted =
             _settings.IsGiven(Flag) ? _settings.Read(Flag, WholeNumber, 1) : _node.MemoryPlan.ClientConnections;
@@ -532,7 +533,7 @@ internal sealed class ServerOptionsReader
         if (available < 1)
         {
             _errors.Add($"No file descriptors are left for clients: {limit}; raise it to "
-                + $"{FileDescriptorBudget.GetMinLimit(loaderFiles)} or more.");
+                + $"{FileDescriptorBudget.GetMinLimit(minLoaderFiles)} or more.");
         }
         else if (_settings.IsGiven(Flag))
         {
@@ -541,6 +542,17 @@ internal sealed class ServerOptionsReader
 
         _warnings.Add($"{Flag} is {available}, not {wanted}: {limit}.");
         return available;
+    }
+
+    /// <summary>
+    /// Returns the descriptors that the default connection limit leaves for origins: up to half of those that clients
+    /// could use, and at least a quarter if a reload can add origins.
+    /// </summary>
+    private int GetDefaultLoaderFiles()
+    {
+        int free = Math.Max(FileDescriptorBudget.GetClientConnections(_input.MaxDescriptors, loaderFiles: 0), 0);
+        int forReloads = _settings.Files.Count > 0 ? free / 4 : 0;
+        return (int)Math.Clamp(_groups.Sum(group => group.MaxOpenFiles), forReloads, free / 2);
     }
 
     /// <summary>
