@@ -1,4 +1,6 @@
+using System.Security.Cryptography;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Peering.Identity;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
@@ -7,12 +9,12 @@ namespace Pinyon.Server;
 
 /// <summary>
 /// Reads the configuration again when one of its files changes, or on request. Adds the new groups, applies changed
-/// origins and lifetimes, and logs the other changes, which need a restart.
+/// origins and lifetimes, and reports the other changes, which need a restart.
 /// </summary>
 /// <remarks>
-/// The whole configuration is validated as at startup, and an invalid one changes nothing. It is then read every second
-/// until it is valid, because the mistake may be in another file, such as a token that does not exist yet. All work
-/// happens in the timer of one <see cref="FileReloader{T}"/>, whose calls do not overlap.
+/// The whole configuration is validated as at startup, and an invalid one changes nothing. The files that it names are
+/// then watched too, because the mistake may be there, such as a token that does not exist yet. All work happens in the
+/// timer of one <see cref="FileReloader{T}"/>, whose calls do not overlap.
 /// </remarks>
 internal sealed partial class ConfigurationReloader(
     ServerOptions running,
@@ -25,13 +27,20 @@ internal sealed partial class ConfigurationReloader(
     private readonly Dictionary<string, GroupOptions> _declared =
         groups.All.ToDictionary(group => group.Name, StringComparer.Ordinal);
 
+    /// <summary>The <see cref="GetFingerprint"/> of each path that the configuration named at its last read.</summary>
+    private readonly Dictionary<string, string> _namedPaths = new(StringComparer.Ordinal);
+
     private FileReloader<ConfigurationReloader>? _files;
+    private volatile string? _pendingRestart;
     private volatile string? _problem;
     private bool _isRequested;
     private bool _haveFilesChanged;
 
     /// <summary>Why the configuration cannot be used, for health reports, or null.</summary>
     public string? Problem => _problem;
+
+    /// <summary>Names the changes that take effect only after a restart, for health reports, or is null.</summary>
+    public string? PendingRestart => _pendingRestart;
 
     /// <summary>Reloads the configuration within a second, even if its files are unchanged.</summary>
     public void Request() => Volatile.Write(ref _isRequested, true);
@@ -57,6 +66,13 @@ internal sealed partial class ConfigurationReloader(
     // An unreadable file counts as changed. The configuration's reader then reports the reason.
     private static byte[] ReadFile(string path) => SmallFile.Read(path) is { IsValid: true } file ? file.Value : [];
 
+    // The error for a directory differs from the one for a missing path.
+    private static string GetFingerprint(string path)
+    {
+        Parsed<byte[]> file = SmallFile.Read(path);
+        return file.IsValid ? Convert.ToHexString(SHA256.HashData(file.Value)) : file.Errors[0];
+    }
+
     private ConfigurationReloader MarkChanged()
     {
         _haveFilesChanged = running.Files.Count > 0;
@@ -68,8 +84,8 @@ internal sealed partial class ConfigurationReloader(
         try
         {
             bool isRequested = Interlocked.Exchange(ref _isRequested, false);
-            if (isRequested || _haveFilesChanged || _problem is not null) Reload(isRequested);
-
+            bool mayBeFixed = _problem is not null && _namedPaths.Any(each => GetFingerprint(each.Key) != each.Value);
+            if (isRequested || _haveFilesChanged || mayBeFixed) Reload(isRequested);
             groups.ReturnSurplusDescriptors();
 
             // A replaced connection file can name another database.
@@ -82,13 +98,16 @@ internal sealed partial class ConfigurationReloader(
         {
             // Catch every exception, because an unhandled exception in a timer callback terminates the process.
             Report(ExceptionText.GetMessage(exception), isRequested: false);
+            _haveFilesChanged = true; // The cause is not in the files, so it may pass by itself.
         }
     }
 
     private void Reload(bool isRequested)
     {
         _haveFilesChanged = false;
-        ConfigurationResult result = ServerOptionsReader.ReadAgain(running);
+        _namedPaths.Clear();
+        ConfigurationResult result = ServerOptionsReader.ReadAgain(
+            running.Input with { OnPathNamed = path => _namedPaths.TryAdd(path, GetFingerprint(path)) });
         if (result.Options is not { } next)
         {
             Report(string.Join(' ', result.Errors), isRequested);
@@ -115,7 +134,10 @@ internal sealed partial class ConfigurationReloader(
         bool isNews = applied.Count > 0 || isRequested || _problem is not null;
         _problem = null;
         if (isNews) LogReloaded(logger, string.Join(", ", applied.DefaultIfEmpty("no group has changed")));
-        if (pending.Count > 0) LogNeedsRestart(logger, string.Join("; ", pending));
+        string? restart =
+            pending is [] ? null : $"These changes of the configuration need a restart: {string.Join("; ", pending)}.";
+        bool isNewRestart = Interlocked.Exchange(ref _pendingRestart, restart) != restart;
+        if (restart is not null && (isNewRestart || isRequested)) LogNeedsRestart(logger, restart);
     }
 
     private IEnumerable<string> FindOtherChanges(ServerOptions next)
@@ -157,8 +179,8 @@ internal sealed partial class ConfigurationReloader(
     [LoggerMessage(40, LogLevel.Information, "Reloaded the configuration: {Changes}.")]
     private static partial void LogReloaded(ILogger logger, string changes);
 
-    [LoggerMessage(41, LogLevel.Warning, "These changes of the configuration need a restart: {Changes}.")]
-    private static partial void LogNeedsRestart(ILogger logger, string changes);
+    [LoggerMessage(41, LogLevel.Warning, "{Problem}")]
+    private static partial void LogNeedsRestart(ILogger logger, string problem);
 
     [LoggerMessage(42, LogLevel.Warning, "{Problem}")]
     private static partial void LogInvalid(ILogger logger, string problem);

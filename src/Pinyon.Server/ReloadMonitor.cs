@@ -7,8 +7,8 @@ using Pinyon.Server.Membership;
 namespace Pinyon.Server;
 
 /// <summary>
-/// Reports the files that the server reloads while it runs, but cannot use in their current state, and the problems of
-/// its origins.
+/// Reports the files that the server reloads while it runs, but cannot use in their current state, the changes that
+/// need a restart, and the problems of its origins.
 /// </summary>
 internal sealed class ReloadMonitor(
     TokenAuthenticator tokens,
@@ -20,6 +20,7 @@ internal sealed class ReloadMonitor(
 {
     public IEnumerable<HealthProblem> Problems => Messages.OfType<string>()
         .Select(message => new HealthProblem(HealthProblem.UnusableFile, message))
+        .Concat(configuration.PendingRestart is { } restart ? [new(HealthProblem.NeedsRestart, restart)] : [])
         .Concat(groups.Problems);
 
     private string?[] Messages =>

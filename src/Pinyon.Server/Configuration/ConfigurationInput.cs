@@ -42,6 +42,9 @@ internal sealed record ConfigurationInput
     /// <summary>Returns the IP addresses of this machine or container.</summary>
     public Func<IEnumerable<IPAddress>> OwnAddresses { get; init; } = () => [];
 
+    /// <summary>Receives the path of each file or directory that a setting names, before it is read.</summary>
+    public Action<string>? OnPathNamed { get; init; }
+
     public static ConfigurationInput FromProcess(IReadOnlyList<string> arguments) => new()
     {
         Arguments = arguments,

@@ -38,6 +38,7 @@ internal sealed class ConfiguredGroup
     private static readonly string[] ConnectionKeys = ["Connection", "ConnectionFile", "ConnectionEnv"];
 
     private readonly ConfiguredHeader[] _headers;
+    private readonly Action<string>? _onPathNamed;
     private KeyTemplate _keys = KeyTemplate.WholeKey;
     private SqlQuery? _query;
     private Secret? _connection;
@@ -50,6 +51,7 @@ internal sealed class ConfiguredGroup
     {
         Options = options;
         Reader = reader;
+        _onPathNamed = input.OnPathNamed;
         HasOrigin = reader.Find("From") is not null;
         if (!HasOrigin && reader.FindEmptyText("From") is { } empty)
         {
@@ -207,6 +209,7 @@ internal sealed class ConfiguredGroup
         {
             case ("file", { } path):
                 Directory = path;
+                _onPathNamed?.Invoke(path);
                 return System.IO.Directory.Exists(path)
                     ? Parsed<string>.Valid(text)
                     : Invalid($"names {parts[0]}:{SecretRedactor.Redact(path)}, a directory that does not exist");

@@ -32,6 +32,7 @@ internal sealed class Secret
     public static Parsed<Secret> FromFile(string name, ConfigurationInput input, Func<string, string?> findError)
     {
         string path = Path.Combine(input.Directory, name);
+        input.OnPathNamed?.Invoke(path);
         Parsed<string> text = Decode(SmallFile.Read(path));
         return Create(text, path, $"names '{SecretRedactor.Redact(name)}', which ", findError);
     }

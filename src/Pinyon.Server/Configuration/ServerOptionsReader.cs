@@ -84,11 +84,11 @@ internal sealed class ServerOptionsReader
     /// Reads the files of a running node again. As with <c>--check</c>, the ports and the memory that the node itself
     /// uses are no error, and nothing is written.
     /// </summary>
-    public static ConfigurationResult ReadAgain(ServerOptions running)
+    public static ConfigurationResult ReadAgain(ConfigurationInput input)
     {
         List<string> errors = [];
-        ILookup<string, string?> flags = CommandLine.Parse(running.Input.Arguments, errors);
-        var reader = new ServerOptionsReader(running.Input, flags, errors);
+        ILookup<string, string?> flags = CommandLine.Parse(input.Arguments, errors);
+        var reader = new ServerOptionsReader(input, flags, errors);
         ServerOptions options = reader.ReadOptions(isCheckOnly: true);
         if (reader._errors.Count > 0) return new() { Errors = [.. reader._errors.Distinct()] };
         return new() { Options = options };
@@ -619,6 +619,11 @@ internal sealed class ServerOptionsReader
     }
 
     /// <summary>Returns the full path of the file that a flag names, or null if the flag is unset or invalid.</summary>
-    private string? ReadPath(string flag) =>
-        _settings.Read(flag, FileName) is { } name ? Path.GetFullPath(Path.Combine(_input.Directory, name)) : null;
+    private string? ReadPath(string flag)
+    {
+        if (_settings.Read(flag, FileName) is not { } name) return null;
+        string path = Path.GetFullPath(Path.Combine(_input.Directory, name));
+        _input.OnPathNamed?.Invoke(path);
+        return path;
+    }
 }

@@ -121,6 +121,11 @@ public sealed class RollingChangeTests
                 .ShouldNotBeNull().ShouldContain("TimeToLive is 5m here and not set there");
             cluster.Log.Texts.ShouldContain(text => text.Contains(problem));
 
+            // The difference is worth a warning only when it outlasts a rolling change.
+            cluster.Log.Texts.ShouldNotContain(text => text.Contains("do not match"));
+            await cluster.PassAsync(181_000);
+            cluster.Log.Texts.ShouldContain(text => text.Contains("do not match") && text.Contains(problem));
+
             await cluster.RestartAsync('a', Members, Versions["one replica"]!);
 
             Members.ShouldAllBe(name => cluster[name].FindProblem(HealthProblem.Groups) == null);

@@ -187,6 +187,9 @@ internal static partial class NodeLog
     [LoggerMessage(42, LogLevel.Warning, "The members' groups do not match. {Problem}")]
     public static partial void GroupsDiffer(ILogger logger, string problem);
 
+    [LoggerMessage(130, LogLevel.Information, "{Difference}")]
+    public static partial void GroupChanging(ILogger logger, string difference);
+
     [LoggerMessage(43, LogLevel.Information, "The group settings of all reachable members match again.")]
     public static partial void GroupsAgree(ILogger logger);
 

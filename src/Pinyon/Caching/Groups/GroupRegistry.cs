@@ -49,6 +49,12 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// </summary>
     private const long RepeatInterval = GroupDirectory.UnlistedLifetime / 3;
 
+    /// <summary>
+    /// How long members may have different settings without a warning, in milliseconds. A reload or a deployment
+    /// reaches them one at a time.
+    /// </summary>
+    private const long RollingChangeTime = 180_000;
+
     private readonly Func<GroupOptions, LocalGroup> _createGroup;
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
@@ -73,6 +79,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private volatile FrozenDictionary<string, LocalGroup> _groups;
     private volatile GroupAnnouncement _announcement;
     private volatile string[] _problems = [];
+    private string[] _warnings = [];
+    private long? _differentSince;
     private ReplicaSlots _storedSlots = ReplicaSlots.Empty;
     private ulong _joinedAt;
     private long _repeatedAt;
@@ -621,23 +629,33 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private void ReportProblemsLocked(long now)
     {
         ClusterView view = _views.Current;
-        IEnumerable<string?> differences = All.Select(group => _declared.ContainsKey(group.Name)
+        IEnumerable<string?> comparisons = All.Select(group => _declared.ContainsKey(group.Name)
             ? SettingsComparer.CompareDeclared(group.Options, _directory, view, _node.IsClient)
             : SettingsComparer.CompareUndeclared(group.Options, _directory, ClientGroupDefaults));
-        List<string> problems = [.. GetConflicts(), .. differences.OfType<string>()];
+        string[] differences = [.. comparisons.OfType<string>()];
+        _differentSince = differences is [] ? null : _differentSince ?? now;
+        List<string> problems = [.. GetConflicts(), .. differences];
         if (now - _limitExceededAt < RetentionTime)
         {
             problems.Add($"This node rejects requests for new groups, because it stores {MaxUndeclaredGroups} groups "
                 + "that only other members declare. Declare some of them on this node, or use fewer groups.");
         }
 
-        foreach (string problem in problems.Except(_problems, StringComparer.Ordinal))
+        string[] expected = now - _differentSince < RollingChangeTime ? differences : [];
+        foreach (string difference in expected.Except(_problems, StringComparer.Ordinal))
+        {
+            _node.Tasks.Defer(() => NodeLog.GroupChanging(_node.Logger, difference));
+        }
+
+        string[] warnings = [.. problems.Except(expected, StringComparer.Ordinal)];
+        foreach (string problem in warnings.Except(_warnings, StringComparer.Ordinal))
         {
             _node.Tasks.Defer(() => NodeLog.GroupsDiffer(_node.Logger, problem));
         }
 
         if (problems.Count == 0 && _problems.Length > 0) _node.Tasks.Defer(() => NodeLog.GroupsAgree(_node.Logger));
         _problems = [.. problems];
+        _warnings = warnings;
     }
 
     /// <summary>
