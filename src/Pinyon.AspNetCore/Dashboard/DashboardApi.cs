@@ -48,7 +48,7 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
             state["status"] = health.Status;
             HealthProblem[] problems = [.. health.Problems];
             state["problem"] = user.SeesNode ? problems.FirstOrDefault()?.Message ?? Warning : null;
-            state["isFailing"] = problems is [var worst, ..] && HealthProblem.IsSevere(worst.Code);
+            state["isFailing"] = problems is [var worst, ..] && worst.IsSevere();
             state["notices"] = DashboardReports.ToJson(user.SeesNode ? Notices?.Counts ?? [] : []);
             state["shortLives"] = DashboardReports.ListShortLives(user.SeesNode ? Notices?.ShortLives ?? [] : []);
             return state.ToJsonString();

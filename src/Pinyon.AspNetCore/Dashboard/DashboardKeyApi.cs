@@ -14,10 +14,10 @@ internal sealed class DashboardKeyApi(PinyonNode node)
     public const string BaseUrl = "api/";
 
     /// <summary>The route of <see cref="ExplainAsync"/>. In both routes, the key is base64url-encoded.</summary>
-    public const string ExplainPattern = BaseUrl + "groups/{group}/explain/{key}";
+    public const string ExplainPattern = BaseUrl + "groups/{group}/explain/{key?}";
 
     /// <summary>The route of <see cref="RemoveAsync"/>.</summary>
-    public const string RemovePattern = BaseUrl + "groups/{group}/keys/{key}";
+    public const string RemovePattern = BaseUrl + "groups/{group}/keys/{key?}";
 
     /// <summary>Responds with a key's owner and the state of its entry.</summary>
     public Task ExplainAsync(HttpContext context) => HandleAsync(context, async (group, key) =>
@@ -52,16 +52,16 @@ internal sealed class DashboardKeyApi(PinyonNode node)
         }
 
         string key = $"{context.Request.RouteValues["key"]}";
-        if (!Base64Url.IsValid(key, out int length) || length is 0 or > CacheKey.MaxLength)
+        if (!Base64Url.IsValid(key, out int length) || length > CacheKey.MaxLength)
         {
-            string reason = $"A key must be 1 to {CacheKey.MaxLength} bytes long, and base64url-encoded.";
+            string reason = $"A key must be at most {CacheKey.MaxLength} bytes long, and base64url-encoded.";
             await DashboardApi.WriteErrorAsync(context, StatusCodes.Status400BadRequest, reason);
             return;
         }
 
         try
         {
-            await handler(group, new CacheKey(Base64Url.DecodeFromChars(key)));
+            await handler(group, length == 0 ? CacheKey.Empty : new CacheKey(Base64Url.DecodeFromChars(key)));
         }
         catch (CacheException exception)
         {

@@ -54,8 +54,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     }
 
     /// <summary>The degraded states that an operator should investigate, the worst first.</summary>
-    public IEnumerable<HealthProblem> Problems =>
-        node.Api.Health.FindProblems().OrderByDescending(problem => HealthProblem.GetSeverity(problem.Code));
+    public IEnumerable<HealthProblem> Problems => node.Api.Health.FindProblems()
+        .OrderByDescending(problem => (HealthProblem.GetSeverity(problem.Code), problem.FailsRequests));
 
     // A stalled thread may hold any lock, so nothing else about the node is read while there is one.
     private string? Stall =>

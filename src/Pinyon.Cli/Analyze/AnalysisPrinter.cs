@@ -54,8 +54,8 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
         _ => $"{count:N0}",
     };
 
-    // A space at either end of a key would look like the padding of its column.
-    private static string FormatKey(string key) => key.Trim().Length == key.Length ? key : $"\"{key}\"";
+    // The empty key, or a space at either end of a key, would look like the padding of its column.
+    private static string FormatKey(string key) => key.Length > 0 && key.Trim() == key ? key : $"\"{key}\"";
 
     private static string FormatShare(long count, TrafficSummary traffic) =>
         traffic.Reads == 0 ? "-" : $"{Mark(traffic.Estimated)}{(double)count / traffic.Reads:0.0%}";
@@ -110,10 +110,11 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
     {
         TrafficSummary traffic = report.Traffic;
         PrintField("Traffic", DescribeReads(traffic));
-        if (traffic.FailedReads > 0)
+        if (traffic.FailedReads + traffic.FailedMisses is > 0 and var failed)
         {
-            string count = FormatCount(traffic.FailedReads, traffic.Estimated);
-            PrintField("Failed", new StyledText($"{FormatShare(traffic.FailedReads, traffic)} ({count})", Color.Red));
+            string count = FormatCount(failed, traffic.Estimated);
+            string share = FormatShare(Math.Min(failed, traffic.Reads), traffic);
+            PrintField("Failed", new StyledText($"{share} ({count})", Color.Red));
         }
 
         if (traffic.Hits + traffic.FailedReads < traffic.Reads)
@@ -125,7 +126,9 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
 
         PrintField("History", $"reaches back {FormatSeconds(report.HistorySeconds)}; older removals have no record");
         string saved = traffic.SavedLoadMs is { } time ? $", which saved ~{FormatMilliseconds(time)}" : "";
-        PrintField("Loads", $"{FormatCount(traffic.Loads, traffic.Estimated)} run, "
+        string failures =
+            traffic.FailedLoads > 0 ? $"{FormatCount(traffic.FailedLoads, traffic.Estimated)} failed, " : "";
+        PrintField("Loads", $"{FormatCount(traffic.Loads + traffic.FailedLoads, traffic.Estimated)} run, {failures}"
             + $"{FormatCount(traffic.AvoidedLoads, traffic.Estimated)} avoided{saved}");
         PrintField("Latency", report.RequestLatency is { } requests
             ? $"requests that waited: {FormatLatency(requests)}"

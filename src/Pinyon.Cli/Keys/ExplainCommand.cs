@@ -22,7 +22,7 @@ internal sealed class ExplainCommand()
 
         (string Label, string? Text)[] rows =
         [
-            ("Key", SafeText.EscapeKey(key)),
+            ("Key", key is [] ? "(the empty key)" : SafeText.EscapeKey(key)),
             ("Group", context.Group),
             ("Slot", $"{report.Slot}"),
             ("Owner", report.Owner),
@@ -52,6 +52,8 @@ internal sealed class ExplainCommand()
         return report switch
         {
             { CachedAsNotFound: true } => "none: cached as not found at the origin",
+            { ServedStale: true } => $"expired about {time} ago, and served as stale",
+            { Stale: true } => $"expired about {time} ago, and kept in case its next load fails",
             { MissCause: null } => "none",
             { MissCause: "no_record" } => $"none: no record in the last {time}",
             { MissCause: "dropped" } => $"none: dropped after an outage about {time} ago",

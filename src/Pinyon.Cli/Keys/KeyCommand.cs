@@ -23,10 +23,14 @@ internal abstract class KeyCommand : CliCommand
     public sealed override Task<ExitCode> RunAsync(CommandContext context, CancellationToken cancellationToken)
     {
         string text = context.Arguments.GetRequiredValue(_key);
-        byte[] key = context.Arguments.GetValue(_isBase64) ? DecodeBase64(text) : Encoding.UTF8.GetBytes(text);
-        return key.Length is > 0 and <= ushort.MaxValue
+        bool isBase64 = context.Arguments.GetValue(_isBase64);
+        byte[] key = isBase64 ? DecodeBase64(text) : Encoding.UTF8.GetBytes(text);
+
+        // As in the REST API, only base64 can name the empty key, because an empty text is usually an unset variable.
+        return key.Length <= ushort.MaxValue && (key.Length > 0 || isBase64)
             ? RunAsync(context, key, cancellationToken)
-            : throw new CommandException(ExitCode.Usage, "A key must have 1 to 65,535 bytes.");
+            : throw new CommandException(
+                ExitCode.Usage, "A key must have 1 to 65,535 bytes. The empty key needs --key-base64.");
     }
 
     /// <summary>Creates the option <c>--if-version</c>.</summary>

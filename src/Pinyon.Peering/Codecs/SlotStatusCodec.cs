@@ -9,11 +9,13 @@ namespace Pinyon.Peering.Codecs;
 /// their declaration | number of introduced members u8 | those members. A member is a name, an address, a weight u16
 /// and a run ID u64. A set of slots is its count u16, followed by a bitmap if the set is large. Otherwise each
 /// slot follows as its distance from the previous one: any number of bytes 255, and a lower byte, which add up.
-/// Similar sets are sent as their symmetric difference. A set of members is its count u8 and their names.
+/// Similar sets are sent as their symmetric difference. A set of members is its count u8 and their names. The
+/// highest bit of the number of introduced members is <see cref="SlotStatusMessage.HasReceiverCrashed"/>.
 /// </summary>
 internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
 {
     private const int MaxListedSlots = SlotSet.ByteLength / 2;
+    private const int CrashBit = 0x80;
 
     public override SlotStatusMessage? Read(ref MessageReader message)
     {
@@ -21,9 +23,14 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         ulong sequence = message.ReadUInt64();
         ulong outageStart = message.ReadUInt64();
         SlotStatus? status = ReadStatus(ref message);
-        Member[]? introductions = ReadIntroductions(ref message);
+        int countAndCrash = message.ReadByte();
+        Member[]? introductions = ReadIntroductions(ref message, countAndCrash & ~CrashBit);
         if (sender is null || status is null || introductions is null) return null;
-        return new SlotStatusMessage(status, sequence, sender, outageStart) { Introductions = introductions };
+        return new SlotStatusMessage(status, sequence, sender, outageStart)
+        {
+            Introductions = introductions,
+            HasReceiverCrashed = (countAndCrash & CrashBit) != 0,
+        };
     }
 
     protected override void Write(SlotStatusMessage detail, ref MessageWriter message)
@@ -66,7 +73,7 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         message.Write(status.AcknowledgedRound);
         message.Write(status.AcknowledgedTransferId);
 
-        message.Write((byte)detail.Introductions.Length);
+        message.Write((byte)(detail.Introductions.Length | (detail.HasReceiverCrashed ? CrashBit : 0)));
         foreach (Member member in detail.Introductions) WriteMember(member, ref message);
     }
 
@@ -102,9 +109,8 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         foreach (string name in members.Names) message.Write(name);
     }
 
-    private static Member[]? ReadIntroductions(ref MessageReader message)
+    private static Member[]? ReadIntroductions(ref MessageReader message, int count)
     {
-        int count = message.ReadByte();
         if (count > SlotStatusMessage.MaxIntroductions) return null;
         Member[] members = count == 0 ? [] : new Member[count];
         for (int i = 0; i < count; i++)

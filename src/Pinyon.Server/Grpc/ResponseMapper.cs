@@ -60,6 +60,8 @@ internal static class ResponseMapper
         Replicas = { key.Replicas.Select(member => member.Name) },
         FallbackNodes = { key.FallbackNodes.Select(member => member.Name) },
         Found = key.IsFound,
+        Stale = key.IsStale,
+        ServedStale = key.IsServedStale,
         MissCause = key.MissCause is { } cause ? SnakeCase<MissCause>.Of(cause) : "",
         MissingFor = key.MissingFor?.ToDuration(),
         CachedAsNotFound = key.IsCachedAsNotFound,

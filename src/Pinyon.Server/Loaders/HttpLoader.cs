@@ -142,7 +142,7 @@ internal sealed class HttpLoader : IOriginLoader
         catch (HttpRequestException exception)
             when (exception.HttpRequestError is HttpRequestError.SecureConnectionError)
         {
-            return LoadResult.Failed(DescribeTlsError(exception));
+            return Unreachable(DescribeTlsError(exception));
         }
         catch (HttpRequestException exception)
         {
@@ -269,11 +269,13 @@ internal sealed class HttpLoader : IOriginLoader
         {
             200 => await ReadBodyAsync(response, cancellationToken),
             204 => LoadResult.Found(ReadOnlyMemory<byte>.Empty),
-            _ when IsProxyError(response) => LoadResult.Failed(
+            _ when IsProxyError(response) => Unreachable(
                 $"A proxy responded with {status} instead of the origin. "
                 + "To reach the origin directly, add its host to no_proxy."),
             404 or 410 => LoadResult.NotFound,
-            401 when _options.HasCredentials => LoadResult.Failed($"{Describe(status)} Check the group's credentials."),
+            401 when _options.HasCredentials =>
+                Denied(LoadResult.Failed($"{Describe(status)} Check the group's credentials.")),
+            401 or 403 => Denied(LoadResult.Refused(Describe(status))),
             >= 400 and < 500 and not (408 or 429) => LoadResult.Refused(Describe(status)),
             _ => LoadResult.Failed(Describe(status)),
         };
@@ -342,12 +344,17 @@ internal sealed class HttpLoader : IOriginLoader
     {
         bool isDirect = !_options.AllowsProxy || HttpClient.DefaultProxy.IsBypassed(address);
         Uri? proxy = isDirect ? null : HttpClient.DefaultProxy.GetProxy(address);
-        if (proxy is null) return LoadResult.Failed($"The request to the origin failed: {reason}");
+        if (proxy is null) return Unreachable($"The request to the origin failed: {reason}");
 
         // Name only the proxy's host and port, because its URL can contain credentials.
-        return LoadResult.Failed($"The request to the proxy {proxy.Authority} failed: {reason.TrimEnd('.')}. "
+        return Unreachable($"The request to the proxy {proxy.Authority} failed: {reason.TrimEnd('.')}. "
             + "To reach the origin directly, add its host to no_proxy.");
     }
+
+    private static LoadResult Unreachable(string message) =>
+        LoadResult.Failed(message) with { Fault = OriginFault.Unreachable };
+
+    private static LoadResult Denied(LoadResult failure) => failure with { Fault = OriginFault.Denied };
 
     private LoadResult TooLarge() =>
         LoadResult.Failed($"The origin's response has more than {_options.MaxBytes} bytes (max-value-size).");

@@ -161,6 +161,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 Views, LocalGroups.SlotScanners, LocalGroups.InvalidateCopiesAsync, Replication, options, Context)
             {
                 IsFull = () => _memory.IsFull,
+                OnOwnCrashReported = _keyHistory.RecordCrash,
             });
             _memory.Filled = () => Context.Tasks.Defer(_slots.AnnounceFullness);
             Views.Initialize(_slots, isClient ? new SlotStates(SlotSet.Empty, SlotSet.Empty) : Views.Current.States);

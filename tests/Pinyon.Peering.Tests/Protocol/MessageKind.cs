@@ -179,6 +179,8 @@ internal sealed record MessageKind(
         var status = new SlotStatus(1) { Wanted = largeSet.Slots, Owned = largeSet.Slots, Complete = largeSet.Slots };
         var message = new SlotStatusMessage(status, 2, new Member("a", "b:3"), 4);
         yield return new(PeerOperation.ExchangeSlotStatus, "g", header, [new PeerItem { Detail = message }]);
+        SlotStatusMessage afterCrash = message with { HasReceiverCrashed = true };
+        yield return new(PeerOperation.ExchangeSlotStatus, "g", header, [new PeerItem { Detail = afterCrash }]);
 
         var item = new PeerItem(new CacheKey("a"));
         byte[] oneByteAtOffsetSix = [6, 0, 0, 0, 1, 0, 0, 0, 7];

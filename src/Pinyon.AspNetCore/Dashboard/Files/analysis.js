@@ -4,7 +4,7 @@ import {
     bar, byId, bytes, counted, duration, element, milliseconds, named, percent, rate, show, showPanel, sum, visible,
 } from "./view.js";
 
-// How many findings the style sheet shows at first. It also hides the next steps of those that concern a group.
+// How many findings the style sheet shows at first. It also hides the next steps of those that concern keys.
 const BRIEF_FINDINGS = 3;
 
 const CAUSES = [
@@ -20,16 +20,18 @@ const CAUSES = [
 // The causes that only an outage has, and that are listed only when they occur.
 const OUTAGE_NOTES = {
     dropped: "“Dropped” entries were discarded after an outage, because a delete could not be ruled out.",
-    ownerChanged: "“Owner changed” means that the key’s owner failed, and that the new owner had no copy.",
+    ownerChanged: "“Owner changed” means that the key’s owner failed, and that the new or restarted one had no copy.",
 };
 
 const estimate = (text, isEstimated = true) => isEstimated && text !== "–" ? `≈${text}` : text;
 const totalOf = misses => sum(Object.values(misses));
 const number = (...children) => element("td", "number", ...children);
+const concernsKeys = ({ code, group }) => group && code !== "origin";
+const countFailedReads = ({ failedReads, failedMisses = 0 }) => failedReads + failedMisses; // An older node has none.
 const rowHead = (...children) => Object.assign(element("th", "", ...children), { scope: "row" });
 
 export function showAnalysis(report) {
-    const parts = [showScope, showFindings, showTotals, showMisses, showPatterns, showAudit, showClients];
+    const parts = [showScope, showFindings, showTotals, showOrigins, showMisses, showPatterns, showAudit, showClients];
     for (const part of parts) part(report);
 }
 
@@ -45,7 +47,7 @@ function showScope({ members, dotnetClients, missingMembers, missingDotnetClient
 /** Shows the findings at the top of the page. Without findings, one line of the analysis says so. */
 function showFindings(report) {
     const rows = report.findings.map(({ code, group, message, nextStep, severe }) => element("li",
-        `finding ${group ? "of-group" : ""} ${severe ? "severe" : ""}`,
+        `finding ${concernsKeys({ code, group }) ? "of-keys" : ""} ${severe ? "severe" : ""}`,
         element("div", "",
             element("h3", "", code[0].toUpperCase() + code.slice(1).replaceAll("_", " ")),
             " ",
@@ -56,7 +58,7 @@ function showFindings(report) {
     show("findings", ...rows);
     show("findings-title", counted(rows.length, "finding"));
     byId("findings-card").hidden = rows.length === 0;
-    byId("findings-toggle").hidden = rows.length <= BRIEF_FINDINGS && !report.findings.some(finding => finding.group);
+    byId("findings-toggle").hidden = rows.length <= BRIEF_FINDINGS && !report.findings.some(concernsKeys);
 
     const { title, note, isCalm } = describeNoFindings(report);
     show("no-findings-title", title);
@@ -68,7 +70,7 @@ function showFindings(report) {
 function describeNoFindings({ members, missingMembers, traffic }) {
     if (members === 0) return { title: "Findings", note: "No member replied", isCalm: false };
     if (missingMembers.length > 0) return { title: "No findings", note: "At the members that replied", isCalm: false };
-    if (traffic.failedReads > 0) return { title: "No findings", note: "But reads failed recently", isCalm: false };
+    if (countFailedReads(traffic)) return { title: "No findings", note: "But reads failed recently", isCalm: false };
     const note = traffic.reads > 0 ? "The causes of misses are below" : "No recent reads";
     return { title: "No findings", note, isCalm: true };
 }
@@ -80,19 +82,40 @@ function showAudit({ groups }) {
 }
 
 function showTotals({ traffic, requestLatency, loadLatency }) {
-    const { reads, hits, failedReads, loads, avoidedLoads, savedLoadMs, estimated } = traffic;
-    const hasFigures = [reads, loads, requestLatency, loadLatency].some(Boolean);
+    const { reads, hits, loads, failedLoads = 0, avoidedLoads, savedLoadMs, estimated } = traffic;
+    const failed = (count, what) => count > 0 ? `${estimate(counted(count, what), estimated)} failed` : "";
+    const noLoads = failedLoads > 0 ? "No load succeeded" : "No recent loads";
+    const hasFigures = [reads, loads, failedLoads, requestLatency, loadLatency].some(Boolean);
     byId("totals").hidden = !hasFigures;
     byId("no-totals").hidden = hasFigures;
     showFigure("ratio", estimate(percent(hits / reads), estimated),
         reads > 0 ? `of ${counted(reads, "read")}, including L1` : "No recent reads");
-    show("failed-reads", failedReads > 0 ? `${estimate(counted(failedReads, "read"), estimated)} failed` : "");
-    showFigure("avoided", estimate(percent(avoidedLoads / (avoidedLoads + loads)), estimated),
-        loads > 0 ? `${counted(loads, "load")} reached the origin` : "No recent loads");
+    show("failed-reads", failed(countFailedReads(traffic), "read"));
+    showFigure("avoided", estimate(percent(avoidedLoads / (avoidedLoads + loads + failedLoads)), estimated),
+        loads > 0 ? `${counted(loads, "load")} succeeded` : noLoads);
+    show("failed-loads", failed(failedLoads, "load"));
     showFigure("saved", estimate(milliseconds(savedLoadMs)),
         savedLoadMs >= 0 ? `by ${counted(avoidedLoads, "avoided load")}` : "The load time is unknown");
     showLatency("request-latency", requestLatency, "No request had to wait", " · without local hits");
-    showLatency("load-latency", loadLatency, "No recent loads");
+    showLatency("load-latency", loadLatency, noLoads);
+}
+
+function showOrigins({ groups, windowSeconds }) {
+    const loading = groups.filter(group => group.origin);
+    byId("origin-card").hidden = loading.length === 0;
+    showPanel("origins", false, `Last ${windowSeconds} s`);
+    show("origins", ...loading.map(({ name, origin, traffic }) => {
+        const count = value => estimate(rate(value), traffic.estimated && value > 0);
+        const failures = value => number(element("span", value > 0 ? "severe" : "", count(value)));
+        return element("tr", "",
+            rowHead(named(name), " ", named(origin.name ?? "", "note")),
+            number(count(traffic.loads)),
+            failures(traffic.failedLoads),
+            number(milliseconds(origin.latency?.p50Ms)),
+            failures(countFailedReads(traffic)),
+            ...[origin.staleAnswers, origin.notModified, origin.notFound].map(value => number(count(value))),
+            number(origin.bytes > 0 ? estimate(bytes(origin.bytes), traffic.estimated) : "–"));
+    }));
 }
 
 function showLatency(id, latency, emptyText, remark = "") {
@@ -140,7 +163,8 @@ function showPatterns({ groups }) {
 }
 
 function patternRow(row, totalBytes) {
-    const { group, traffic: { reads, hits, misses, failedReads, savedLoadMs, estimated } } = row;
+    const { group, traffic: { reads, hits, misses, savedLoadMs, estimated } } = row;
+    const failedReads = countFailedReads(row.traffic);
     const mainCause = CAUSES.reduce((a, b) => misses[b.field] > misses[a.field] ? b : a);
     const audits = row.audits > 0 ? `${rate(row.staleAudits)} of ${rate(row.audits)}` : "–";
     return element("tr", "",

@@ -1,7 +1,7 @@
 // Shows the most missed, hottest and largest keys.
 
 import { lookUp } from "./lookup.js";
-import { bar, byId, bytes, element, named, rate, show, showPanel, visible } from "./view.js";
+import { bar, byId, bytes, element, named, namedKey, rate, show, showPanel, visible } from "./view.js";
 
 const MAX_LISTED_KEYS = 6;
 
@@ -52,7 +52,8 @@ function splitAtDifference(key, keys) {
 function buttonOf({ group, key, isExact }, keys) {
     const [shared, distinct] = splitAtDifference(key, keys);
     const parts = [element("span", "shared", shared), element("span", "distinct", distinct)];
-    const button = element("button", "", element("bdi", "key", ...parts), " ", named(group, "note"));
+    const label = key ? element("bdi", "key", ...parts) : element("span", "key", namedKey(key));
+    const button = element("button", "", label, " ", named(group, "note"));
     button.value = key;
     button.disabled = !isExact;
     button.title = visible(key) + (isExact ? "" : "\nThis key is too long to show, or is not text.");

@@ -4,7 +4,7 @@ import { request } from "./api.js";
 import { Feed } from "./feed.js";
 import { markSlot } from "./ring.js";
 import { lock } from "./session.js";
-import { byId, bytes, duration, named, show, showFacts, visible } from "./view.js";
+import { byId, bytes, duration, named, namedKey, show, showFacts, visible } from "./view.js";
 
 const HINT = byId("outcome").textContent;
 const REMOVALS = {
@@ -13,7 +13,7 @@ const REMOVALS = {
     deleted: "It was deleted",
     invalidated: "It was invalidated by a tag, a prefix or a clear",
     dropped: "Nobody is known to have deleted it, but it was dropped after an outage",
-    owner_changed: "Its owner failed, and a node without a copy of its entries took over",
+    owner_changed: "Its owner failed, and a process without a copy of its entries took over",
 };
 
 let restApi = "";
@@ -81,7 +81,7 @@ function showMessage(...message) {
 }
 
 function explain(query) {
-    reset("Looking up ", named(query.key), " in ", named(query.group), " …");
+    reset("Looking up ", namedKey(query.key), " in ", named(query.group), " …");
     const feed = new Feed({
         load: () => request(urlOf("explain", query)),
         show: entry => showEntry(query, entry),
@@ -100,14 +100,16 @@ function showLookupFeed({ error, ageNote }) {
 }
 
 function showEntry({ group, key }, entry) {
-    show("outcome", "In ", named(group), ", ", named(key), " ", outcomeOf(entry));
+    show("outcome", "In ", named(group), ", ", namedKey(key), " ", outcomeOf(entry));
     show("cause", causeOf(entry));
     showFacts("facts", factsOf(entry));
     markSlot(entry.slot);
-    byId("remove").hidden = !((entry.found || entry.cachedAsNotFound) && findGroup(group)?.mayRemove);
+    byId("remove").hidden = !((entry.found || entry.stale || entry.cachedAsNotFound) && findGroup(group)?.mayRemove);
 }
 
-function outcomeOf({ found, hot, cachedAsNotFound }) {
+function outcomeOf({ found, hot, stale, servedStale, cachedAsNotFound }) {
+    if (servedStale) return "is expired, and served as stale.";
+    if (stale) return "is expired, and kept in case its next load fails.";
     if (cachedAsNotFound) return "is cached as not found: the origin has no value for it.";
     if (!found) return "is not cached.";
     return hot ? "is cached, and hot." : "is cached.";
@@ -138,7 +140,7 @@ const factsOf = entry => ({
 
 /** Removes a key, and looks it up again. A failure is shown even if the user has moved on to another key. */
 async function remove(query) {
-    const subject = () => [named(query.key), " from ", named(query.group)];
+    const subject = () => [namedKey(query.key), " from ", named(query.group)];
     reset("Removing ", ...subject(), " …");
     current = { query };
     const error = await request(urlOf("keys", query), "DELETE").catch(error => error);
@@ -159,7 +161,8 @@ byId("key-form").addEventListener("submit", event => {
 
 byId("remove").addEventListener("click", () => {
     const { query } = current;
-    if (!confirm(`Remove ${visible(query.key)} from the group ${visible(query.group)} in the whole cluster?`)) return;
+    const key = namedKey(query.key).textContent;
+    if (!confirm(`Remove ${key} from the group ${visible(query.group)} in the whole cluster?`)) return;
     byId("key-result").focus();
     remove(query);
 });

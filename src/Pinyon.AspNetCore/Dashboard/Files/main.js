@@ -9,7 +9,7 @@ import { offerClusterGroups, offerNodeGroups } from "./lookup.js";
 import { showRing } from "./ring.js";
 import { lock, markSignedIn } from "./session.js";
 import {
-    bar, byId, bytes, counted, element, milliseconds, named, rate, show, showFacts, showStatus, sum, visible, whole,
+    bar, byId, bytes, counted, element, named, rate, show, showFacts, showStatus, sum, visible, whole,
 } from "./view.js";
 
 /**
@@ -48,7 +48,7 @@ function showNode(state) {
     document.title = `${visible(shown.name)} · Pinyon`;
     show("name", visible(shown.name));
     showRing(shown, lostMembers);
-    for (const part of [showRole, showTraffic, showMemory, showLoads, showNotices, offerNodeGroups]) part(shown);
+    for (const part of [showRole, showTraffic, showMemory, showNotices, offerNodeGroups]) part(shown);
     return true;
 }
 
@@ -105,22 +105,6 @@ function showMemory({ groups }) {
         bar(group.bytes / total("budget")),
         element("p", "note",
             `${whole(group.entries)} ${group.entries === 1 ? "entry" : "entries"}, ${whole(group.evicted)} evicted`))));
-}
-
-/** Shows the outcomes of the loaders' calls. A node of the previous release reports none. */
-function showLoads({ groups }) {
-    const total = counter => sum(groups.map(group => group[counter] ?? 0));
-    const loads = sum(["loadsFound", "loadsNotModified", "loadsNotFound", "loadsFailed"].map(total));
-    byId("loader-card").hidden = loads + total("stale") === 0;
-    showFacts("loader", {
-        "found": rate(total("loadsFound")),
-        "not modified": rate(total("loadsNotModified")),
-        "not found": rate(total("loadsNotFound")),
-        "failed": rate(total("loadsFailed")),
-        "mean duration": milliseconds(1000 * total("loadSeconds") / loads),
-        "loaded": bytes(total("loadedBytes")),
-        "stale answers": rate(total("stale")),
-    });
 }
 
 /** Shows why dependency tracking has not cached results, keeps them only briefly, or has invalidated whole tables. */

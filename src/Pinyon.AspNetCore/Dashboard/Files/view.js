@@ -61,6 +61,9 @@ export const visible = text => text
 
 export const named = (text, className = "") => element("bdi", className, visible(text));
 
+/** Shows a key. The empty key is set in italics, so that it differs from a key with the same words. */
+export const namedKey = key => key ? named(key) : element("em", "", "the empty key");
+
 export function bar(share) {
     const filled = element("div", "");
     filled.style.width = `${Math.min(100, Math.ceil(100 * share) || 0)}%`;

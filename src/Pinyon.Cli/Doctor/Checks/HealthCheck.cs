@@ -33,10 +33,18 @@ internal static class HealthCheck
         foreach (IGrouping<NodeProblem, string> members in problems)
         {
             NodeProblem problem = members.Key;
-            string prefix = problem.Code is HealthProblem.CrashLoop ? "" : $"On {Format.Names(members)}: ";
-            Severity severity = HealthProblem.IsSevere(problem.Code) ? Severity.Error : Severity.Warning;
-            yield return new Finding(severity, prefix + problem.Message, HealthProblem.GetFix(problem.Code));
+            bool namesMember = problem.Code is HealthProblem.CrashLoop or HealthProblem.RestartedMember;
+            string message = namesMember ? problem.Message : $"On {Format.Names(members)}: {problem.Message}";
+            string fix = problem.Advice ?? HealthProblem.GetFix(problem.Code);
+            yield return new Finding(GetSeverity(problem), message, fix);
         }
+    }
+
+    private static Severity GetSeverity(NodeProblem problem)
+    {
+        // The cluster is healthy again when a crashed member is back. A server of protocol 4 sends only the code.
+        if (problem.Code is HealthProblem.RestartedMember) return Severity.Note;
+        return problem.Severe || HealthProblem.GetSeverity(problem.Code) > 0 ? Severity.Error : Severity.Warning;
     }
 
     private static IEnumerable<string> FindExplainedCodes(ClusterInfo cluster)

@@ -87,7 +87,7 @@ internal sealed class MySqlLoader : SqlLoader
     protected override string? DescribeRefusal(Exception exception) => (exception as MySqlException)?.ErrorCode switch
     {
         null or MySqlErrorCode.None => null,
-        MySqlErrorCode.AccessDenied => "it refuses the user or the password",
+        MySqlErrorCode.AccessDenied => WrongCredentials,
         MySqlErrorCode.UnknownDatabase => "the server has no database of that name",
         MySqlErrorCode.ConnectionCountError => "it has too many connections",
         MySqlErrorCode.UnableToConnectToHost => "it is not reachable, or not with these TLS settings",

@@ -85,7 +85,7 @@ internal sealed class PostgresLoader : SqlLoader
     protected override string? DescribeRefusal(Exception exception) => (exception as PostgresException)?.SqlState switch
     {
         null => null,
-        ['2', '8', ..] => "it refuses the user or the password",
+        ['2', '8', ..] => WrongCredentials,
         PostgresErrorCodes.InvalidCatalogName => "the server has no database of that name",
         PostgresErrorCodes.TooManyConnections => "it has too many connections",
         string code => $"it refuses the connection with SQLSTATE {code}",

@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Loaders.Sql;
 
@@ -29,6 +30,9 @@ internal abstract class SqlLoader(SqlLoaderOptions source, OriginLog log) : IOri
 
     /// <summary>After a burst of loads, idle connections close, because a database allows only a few.</summary>
     protected const int IdleTimeoutSeconds = 60;
+
+    /// <summary>The result of <see cref="DescribeRefusal"/> for credentials that the database rejects.</summary>
+    protected const string WrongCredentials = "it refuses the user or the password";
 
     private const int MaxErrorMessageLength = 300;
 
@@ -121,7 +125,9 @@ internal abstract class SqlLoader(SqlLoaderOptions source, OriginLog log) : IOri
             cancellationToken.ThrowIfCancellationRequested();
             if (connection is null)
             {
-                return LoadResult.Failed($"The database cannot be opened: {DescribeConnectionError(exception)}.");
+                string cause = DescribeConnectionError(exception);
+                OriginFault fault = cause is WrongCredentials ? OriginFault.Denied : OriginFault.Unreachable;
+                return LoadResult.Failed($"The database cannot be opened: {cause}.") with { Fault = fault };
             }
 
             return connection.State == ConnectionState.Open

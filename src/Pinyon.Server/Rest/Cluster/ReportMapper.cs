@@ -16,7 +16,7 @@ internal static class ReportMapper
         Protocol = report.Protocol,
         Status = report.Status,
         NotReadyReason = report.NotReadyReason,
-        Problems = [.. report.Problems.Select(each => new NodeProblem { Code = each.Code, Message = each.Message })],
+        Problems = [.. report.Problems.Select(ToInfo)],
         RunId = $"{report.RunId:x16}",
         Time = report.Time,
         UptimeMs = report.UptimeMs,
@@ -79,6 +79,9 @@ internal static class ReportMapper
         Error = status.Error,
         Report = status.Report is { } report ? ToInfo(report) : null,
     };
+
+    private static NodeProblem ToInfo(HealthProblem problem) =>
+        new() { Code = problem.Code, Message = problem.Message, Advice = problem.Advice, Severe = problem.IsSevere() };
 
     private static NodeGroupInfo ToInfo(GroupReport group) => new()
     {

@@ -20,7 +20,7 @@ internal sealed record GroupCounts
     [Description("The number of loads that failed or timed out.")]
     public required long LoadErrors { get; init; }
 
-    [Description("The number of keys whose operation failed because the cache was unreachable, overloaded or slow.")]
+    [Description("The number of keys whose operation failed in a load, or in an unreachable, busy or slow cache.")]
     public long Failures { get; init; }
 
     [Description("The number of entries that were evicted to free memory.")]

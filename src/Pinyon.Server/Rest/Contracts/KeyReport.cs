@@ -20,6 +20,12 @@ internal sealed record KeyReport
     [Description("Whether the owner has an entry for the key.")]
     public required bool Found { get; init; }
 
+    [Description("Whether the owner keeps an expired value that reads can get. Type, length and tags describe it.")]
+    public bool Stale { get; init; }
+
+    [Description("Whether reads get the expired value now, without first waiting for a load.")]
+    public bool ServedStale { get; init; }
+
     [Description("Why it is missing: expired, evicted, deleted, invalidated, dropped, owner_changed or no_record.")]
     public string? MissCause { get; init; }
 

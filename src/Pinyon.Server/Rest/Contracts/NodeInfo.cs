@@ -134,10 +134,16 @@ internal sealed record NodeProblem
 {
     [Description("One of foreign_node, membership, ring_mismatch, unreachable_members, lost_members, crash_loop, "
         + "missing_replicas, groups, origin, unstored_copies, dropped_entries, full_group, slow_member, "
-        + "connection_limit, pending_removals, refused_updates, stuck_thread and open_access. Later versions can "
-        + "add codes.")]
+        + "connection_limit, pending_removals, refused_updates, stuck_thread, open_access, restarted_member and "
+        + "needs_restart. Later versions can add codes.")]
     public required string Code { get; init; }
 
     [Description("A description of the problem.")]
     public required string Message { get; init; }
+
+    [Description("What to do about the problem. Absent if that follows from the code.")]
+    public string? Advice { get; init; }
+
+    [Description("Whether the problem makes requests fail.")]
+    public bool Severe { get; init; }
 }

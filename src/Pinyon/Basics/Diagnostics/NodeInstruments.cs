@@ -116,7 +116,8 @@ internal sealed class NodeInstruments : IDisposable
             "Hits at a key's owner that were misses for HybridCache: unreadable, or kept only for fail-safe.");
         AddPatternCounter(PatternCount.Audits, "{audit}", "Hits whose value was compared with the origin.");
         AddGroupCounter("pinyon.failures", "{key}",
-            "Keys for which a caller's operation failed, because the cache was unreachable, overloaded or too slow.",
+            "Keys for which a caller's operation failed, because the cache was unreachable, overloaded or too slow, or "
+            + "because a load failed.",
             group => group.Failures);
         AddGroupCounter("pinyon.loads.started", "{load}",
             "Loads that this node started, after concurrent requests for a key were merged.",

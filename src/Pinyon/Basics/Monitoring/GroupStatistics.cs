@@ -49,7 +49,7 @@ public readonly record struct GroupStatistics
 
     /// <summary>
     /// The number of keys for which an operation of a caller on this node failed, because the cache was unreachable,
-    /// overloaded or too slow. It excludes the errors of loaders, and values that the cache rejects.
+    /// overloaded or too slow, or because the key's load failed. It excludes values that the cache rejects.
     /// </summary>
     public long Failures { get; init; }
 

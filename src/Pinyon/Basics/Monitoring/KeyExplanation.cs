@@ -33,6 +33,16 @@ public sealed record KeyExplanation
     /// <summary>Whether the key is cached at its owner. The loader is not called to find out.</summary>
     public bool IsFound { get; init; }
 
+    /// <summary>
+    /// Whether the owner keeps an expired value that reads can still get, for example because of
+    /// <see cref="GroupOptions.StaleIfError"/>. <see cref="IsFound"/> is then false, and <see cref="Type"/>,
+    /// <see cref="Length"/> and <see cref="Tags"/> describe that value.
+    /// </summary>
+    public bool IsStale { get; init; }
+
+    /// <summary>Whether reads get the value of <see cref="IsStale"/> now, without first waiting for a load.</summary>
+    public bool IsServedStale { get; init; }
+
     /// <summary>Whether the owner has cached that the origin has no value for the key.</summary>
     public bool IsCachedAsNotFound { get; init; }
 

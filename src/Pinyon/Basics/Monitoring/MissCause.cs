@@ -24,8 +24,8 @@ public enum MissCause
     Dropped,
 
     /// <summary>
-    /// The key's owner failed in the last ten minutes, and the new owner had no copy of its entries. If the key was
-    /// cached then, its entry was lost.
+    /// The key's owner failed in the last ten minutes, and the new or restarted owner had no copy of its entries. If
+    /// the key was cached then, its entry was lost.
     /// </summary>
     OwnerChanged,
 }

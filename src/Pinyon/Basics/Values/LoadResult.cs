@@ -80,7 +80,7 @@ public sealed record LoadResult
     /// </summary>
     public string? Validator { get; init; }
 
-    internal static LoadResult TimedOut { get; } = new(LoadStatus.TimedOut);
+    internal static LoadResult TimedOut { get; } = new(LoadStatus.TimedOut) { Fault = OriginFault.Hanging };
 
     internal static LoadResult Busy { get; } = new(LoadStatus.Busy);
 
@@ -114,6 +114,9 @@ public sealed record LoadResult
 
     /// <summary>The exception that has caused a failure, or null.</summary>
     internal Exception? Error { get; init; }
+
+    /// <summary>The kind of a failure, which selects the advice for operators.</summary>
+    internal OriginFault Fault { get; init; }
 
     /// <summary>
     /// Creates a successful result with a value of up to 64 MB. Do not modify <paramref name="bytes"/> afterwards.

@@ -34,7 +34,7 @@ internal sealed record AnalysisReport
     [Description("The latency of requests that waited for a member or a loader. Absent if none did.")]
     public Latency? RequestLatency { get; init; }
 
-    [Description("The latency of loaders and factories. Absent if none ran.")]
+    [Description("The latency of loaders and factories. Absent if none succeeded.")]
     public Latency? LoadLatency { get; init; }
 
     [Description("The groups that have entries or recent requests, the most frequently read first.")]
@@ -81,8 +81,14 @@ internal sealed record TrafficSummary
     [Description("The reads that failed without reaching an owner, for example on a node that is cut off.")]
     public long FailedReads { get; init; }
 
-    [Description("The number of keys for which a loader or factory ran.")]
+    [Description("The further reads that failed, because a load failed, or a load or an owner was busy or too slow.")]
+    public long FailedMisses { get; init; }
+
+    [Description("The number of keys for which a loader or factory succeeded.")]
     public required long Loads { get; init; }
+
+    [Description("The number of keys for which a loader failed or timed out.")]
+    public long FailedLoads { get; init; }
 
     [Description("The hits that spared a loader or a factory.")]
     public required long AvoidedLoads { get; init; }
@@ -112,7 +118,7 @@ internal sealed record MissCounts
     [Description("Misses of a key that was dropped after an outage, because a delete could not be ruled out.")]
     public long Dropped { get; init; }
 
-    [Description("Misses of a key whose owner failed in the last ten minutes, and whose new owner had no copy.")]
+    [Description("Misses of a key whose owner failed in the last ten minutes, even if it is back, and left no copy.")]
     public long OwnerChanged { get; init; }
 
     [Description("Misses of a key of which its owner knows no removal within historySeconds.")]
@@ -141,6 +147,9 @@ internal sealed record GroupAnalysis
     [Description("The reads and loads of the group.")]
     public required TrafficSummary Traffic { get; init; }
 
+    [Description("Further figures of the group's loads. Absent if it had neither loads nor stale answers.")]
+    public OriginAnalysis? Origin { get; init; }
+
     [Description("Whether the entries and bytes of the patterns are extrapolated from a sample.")]
     public required bool MemoryEstimated { get; init; }
 
@@ -158,6 +167,28 @@ internal sealed record GroupAnalysis
 
     [Description("The keys with the largest entries.")]
     public required IReadOnlyList<LargeKey> LargestKeys { get; init; }
+}
+
+/// <summary>The recent answers of one group's origin.</summary>
+internal sealed record OriginAnalysis
+{
+    [Description("The origin of a server's group. Absent for a token that is limited to groups.")]
+    public string? Name { get; init; }
+
+    [Description("The loads in which the origin confirmed the cached value.")]
+    public required long NotModified { get; init; }
+
+    [Description("The loads of keys that the origin does not have.")]
+    public required long NotFound { get; init; }
+
+    [Description("The size of the values that loaders have returned to the keys' owners.")]
+    public required long Bytes { get; init; }
+
+    [Description("The misses that were answered with an expired value.")]
+    public required long StaleAnswers { get; init; }
+
+    [Description("The latency of the successful loads. Absent if there were none.")]
+    public Latency? Latency { get; init; }
 }
 
 /// <summary>Explains the keys of one pattern.</summary>

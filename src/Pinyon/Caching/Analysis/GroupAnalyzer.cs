@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Unicode;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Analysis;
 
@@ -11,16 +12,19 @@ namespace Pinyon.Analysis;
 /// the previous minute of the hybrid logical clock. All nodes therefore count the same period, and one node's L1 hits
 /// can be compared with another node's misses. A group's counters take up to about 300 KB.
 /// </remarks>
-internal sealed class GroupAnalyzer(string group, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
+internal sealed class GroupAnalyzer(
+    GroupOptions group, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
 {
     private readonly OrderedLock _lock = new();
 
     // Keeps equal keys of different groups apart in the history.
-    private readonly ulong _salt = StableHash.OfName(group);
+    private readonly ulong _salt = StableHash.OfName(group.Name);
     private readonly Sampler _hits = new(minStride: 64);
     private readonly Sampler _misses = new();
     private readonly Sampler _loads = new();
     private readonly Sampler _requests = new();
+    private readonly Sampler _faults = new();
+    private readonly StripedCounter _faultCount = new();
     private readonly StripedCounter _copyHitCount = new();
     private readonly StripedCounter _missCount = new();
     private readonly StripedCounter _loadCount = new();
@@ -40,7 +44,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
 
     public ConfiguredPatterns Patterns => patterns;
 
-    public TakeoverHistory Takeovers { get; } = new(history);
+    public TakeoverHistory Takeovers { get; } = new(history, group);
 
     private Minute Current => _current ??= new Minute(patterns);
 
@@ -78,11 +82,11 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit, slot);
     }
 
-    /// <summary>Counts a read that has failed, and that no owner has counted.</summary>
-    public void RecordFailedRead(ReadOnlySpan<byte> key)
+    /// <summary>Counts a failed read, a failed load or a stale answer.</summary>
+    public void Record(ReadOnlySpan<byte> key, Tally tally)
     {
-        if (!_misses.Selects(_missCount.Increment())) return;
-        using (_lock.Enter()) AddLocked(Current.Table.GetRow(key), Tally.FailedReads, _misses.TakeWeight());
+        if (!_faults.Selects(_faultCount.Increment())) return;
+        using (_lock.Enter()) AddLocked(Current.Table.GetRow(key), tally, _faults.TakeWeight());
     }
 
     /// <summary>Remembers why a key was removed. Takes no lock.</summary>
@@ -95,8 +99,12 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     public bool? WasRead(ulong keyHash) =>
         KeyHistory.IsTracked(keyHash ^ _salt) ? history.WasRead(keyHash ^ _salt) : null;
 
-    /// <summary>Counts the load of a key, which shared its duration with the other keys of a batch.</summary>
-    public void RecordLoad(ReadOnlySpan<byte> key, TimeSpan duration, int batchSize)
+    /// <summary>Counts the successful load of a key.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="duration">The duration of the loader's call.</param>
+    /// <param name="batchSize">The number of keys that shared the call.</param>
+    /// <param name="result">The result, if this node's loader has run.</param>
+    public void RecordLoad(ReadOnlySpan<byte> key, TimeSpan duration, int batchSize, LoadResult? result = null)
     {
         if (!_loads.Selects(_loadCount.Increment())) return;
 
@@ -107,6 +115,9 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
             AddLocked(row, Tally.Loads, weight);
             row[Tally.TimedLoads] += weight;
             row[Tally.LoadMicroseconds] += weight * (long)duration.TotalMicroseconds / batchSize;
+            row[Tally.LoadedBytes] += weight * (result?.Bytes.Length ?? 0);
+            if (result?.Status is LoadStatus.NotModified) row[Tally.NotModifiedLoads] += weight;
+            if (result?.Status is LoadStatus.NotFound) row[Tally.NotFoundLoads] += weight;
             Current.LoadDurations.Add(duration, weight);
         }
     }
@@ -148,7 +159,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
             AdvanceLocked();
             return [.. new[] { _current, _previous }.OfType<Minute>().Select(minute => new GroupSnapshot
             {
-                Name = group,
+                Name = group.Name,
                 Rows = Copy(minute.Table.Rows),
                 Configured = patterns.Texts,
                 VariablePrefixes = [.. minute.Table.VariablePrefixes],
@@ -165,7 +176,8 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     {
         using (_lock.Enter())
         {
-            foreach (Sampler sampler in (ReadOnlySpan<Sampler>)[_hits, _misses, _loads, _requests]) sampler.Tick();
+            ReadOnlySpan<Sampler> samplers = [_hits, _misses, _loads, _requests, _faults];
+            foreach (Sampler sampler in samplers) sampler.Tick();
             _current?.Table.TrimIfFull();
             AdvanceLocked();
         }

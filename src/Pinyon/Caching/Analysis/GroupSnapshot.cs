@@ -45,6 +45,9 @@ internal sealed record GroupSnapshot
     /// <summary>Whether the group has a loader or a HybridCache.</summary>
     public bool IsReadThrough { get; init; }
 
+    /// <inheritdoc cref="GroupOptions.OriginName"/>
+    public string? OriginName { get; init; }
+
     /// <summary>Merges the snapshots that describe the same group.</summary>
     /// <param name="parts">Snapshots of any groups.</param>
     /// <param name="maxRows">The number of detected patterns to keep for each group.</param>
@@ -99,6 +102,7 @@ internal sealed record GroupSnapshot
             UnscannedPercent = parts.Max(part => part.UnscannedPercent),
             IsAudited = parts.Any(part => part.IsAudited),
             IsReadThrough = parts.Any(part => part.IsReadThrough),
+            OriginName = parts.Select(part => part.OriginName).OfType<string>().FirstOrDefault(),
         };
     }
 }

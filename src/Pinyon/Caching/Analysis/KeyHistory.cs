@@ -19,6 +19,12 @@ internal sealed class KeyHistory(long budgetBytes)
     /// <summary>The analysis gets 1/64 of a node's memory for entries.</summary>
     public const int MemoryDivisor = 64;
 
+    /// <summary>How long a takeover explains misses. Later, it would mostly hide keys that are never stored.</summary>
+    public const uint MaxTakeoverSeconds = 600;
+
+    /// <summary>The value of <see cref="Now"/> when the node starts.</summary>
+    public const uint StartTime = 1;
+
     private const int TrackingShift = 29;
     private const int BitsPerWord = 64;
     private const int RecentReadCount = 2048;
@@ -30,13 +36,17 @@ internal sealed class KeyHistory(long budgetBytes)
     private readonly ulong[] _recentReads = new ulong[RecentReadCount];
 
     private volatile uint _lastTakeoverAt;
+    private volatile bool _followsCrash;
 
     public RemovalTable AllKeys { get; } = new(budgetBytes / MemoryDivisor * 5 / 16);
 
     public RemovalTable TrackedKeys { get; } = new(budgetBytes / MemoryDivisor * 5 / 16);
 
     /// <summary>The seconds since the node started, plus one, as of the last <see cref="Tick"/>.</summary>
-    public uint Now { get; private set; } = 1;
+    public uint Now { get; private set; } = StartTime;
+
+    /// <summary>Whether this process has replaced a crashed one within <see cref="MaxTakeoverSeconds"/>.</summary>
+    public bool IsCrashRecent => _followsCrash && GetAge(StartTime) < MaxTakeoverSeconds;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool IsTracked(ulong hash) => (hash >> TrackingShift) % KeysPerTrackedKey == 0;
@@ -51,6 +61,9 @@ internal sealed class KeyHistory(long budgetBytes)
 
     /// <summary>Records that this node now serves keys of whose past it knows nothing.</summary>
     public void RecordTakeover() => _lastTakeoverAt = Now;
+
+    /// <summary>Records that this node's previous process has crashed shortly before this one started.</summary>
+    public void RecordCrash() => _followsCrash = true;
 
     public void RecordRemoval(ulong hash, MissCause cause)
     {

@@ -86,4 +86,20 @@ internal enum Tally
 
     /// <summary>Reads that failed without reaching an owner. The caller's node counts them.</summary>
     FailedReads,
+
+    /// <summary>Reads that failed after the owner may have counted their miss. The caller's node counts them.</summary>
+    FailedMisses,
+
+    /// <summary>Loads that failed or timed out. Only protocol 4 includes them in <see cref="Loads"/>.</summary>
+    FailedLoads,
+
+    /// <summary>The part of <see cref="Loads"/> in which the origin confirmed the cached value.</summary>
+    NotModifiedLoads,
+
+    /// <summary>The part of <see cref="Loads"/> in which the origin had no value.</summary>
+    NotFoundLoads,
+    LoadedBytes,
+
+    /// <summary>Misses that were answered with an expired value.</summary>
+    StaleAnswers,
 }

@@ -5,13 +5,10 @@ namespace Pinyon.Analysis;
 
 /// <summary>
 /// Remembers the slots that this node has recently taken over from a failed owner without a copy of one group's
-/// entries. Reads are lock-free.
+/// entries. That owner can be this node's previous process. Reads are lock-free.
 /// </summary>
-internal sealed class TakeoverHistory(KeyHistory history)
+internal sealed class TakeoverHistory(KeyHistory history, GroupOptions group)
 {
-    /// <summary>How long a takeover explains misses. Later, it would mostly hide keys that are never stored.</summary>
-    private const uint MaxAgeSeconds = 600;
-
     private volatile Takeover[] _takeovers = [];
 
     /// <summary>Records a change of this node's roles. Calls must not run concurrently.</summary>
@@ -39,10 +36,12 @@ internal sealed class TakeoverHistory(KeyHistory history)
             if (each.Slots.Contains(slot) && IsRecent(each)) return new Removal(MissCause.OwnerChanged, each.Time);
         }
 
-        return null;
+        // The entries of a crashed process are also missing from the slots that have migrated back to this one.
+        bool isLostInCrash = history.IsCrashRecent && group.ReplicaCount == 0;
+        return isLostInCrash ? new Removal(MissCause.OwnerChanged, KeyHistory.StartTime) : null;
     }
 
-    private bool IsRecent(Takeover takeover) => history.GetAge(takeover.Time) < MaxAgeSeconds;
+    private bool IsRecent(Takeover takeover) => history.GetAge(takeover.Time) < KeyHistory.MaxTakeoverSeconds;
 
     private sealed record Takeover(SlotSet Slots, uint Time);
 }

@@ -40,6 +40,7 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     private readonly LoadDurationWindow _successes = new();
     private Backoff? _sharedBackoff;
     private int _hangsInARow;
+    private (TimeSpan Duration, TimeSpan EndedAt)? _slowLoad;
 
     /// <summary>The number of keys whose last load failed or is overdue. It is read without the lock.</summary>
     public int FailingKeyCount => _failingKeys.Count;
@@ -48,6 +49,15 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     public int CountFailedKeys()
     {
         using (_lock.Enter()) return _failingKeys.Values.Count(static backoff => !backoff.IsAwaited);
+    }
+
+    /// <summary>
+    /// Returns the duration of the latest load that has succeeded only after it was overdue. Returns null if there was
+    /// none within <see cref="FailureLifetime"/>, or if nine in ten recent loads were quick.
+    /// </summary>
+    public TimeSpan? FindSlowLoad()
+    {
+        using (_lock.Enter()) return _successes.Percentile90 >= SlowFailure ? _slowLoad?.Duration : null;
     }
 
     /// <summary>Returns whether the key's stale value is returned without waiting for a load.</summary>
@@ -112,6 +122,7 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
     {
         using (_lock.Enter())
         {
+            if (duration >= SlowFailure && _hangingKeys.Contains(key)) _slowLoad = (duration, time.PreciseNow);
             RemoveLocked(key);
             _successes.Add(duration);
             _hangsInARow = 0;
@@ -129,6 +140,7 @@ internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
                 if (backoff.LastFailure < oldest) RemoveLocked(key);
             }
 
+            if (_slowLoad?.EndedAt < oldest) _slowLoad = null;
             _hangsInARow = Math.Min(_hangsInARow, _hangingKeys.Count);
         }
     }

@@ -75,22 +75,8 @@ internal sealed class ReadThroughLoader(
     /// <summary>The lender of this group's loader that runs the calling code, or null outside such a loader.</summary>
     public PermitLender? CurrentLender => PermitLender.Find(Limiter);
 
-    /// <summary>A health message if the origin is failing or overloaded, or null.</summary>
-    public string? Problem
-    {
-        get
-        {
-            string name = options.OriginName is { } known ? $"origin {known}" : "origin";
-            string subject = $"The {name} of the group '{options.Name}'";
-            if (origin.CountFailedKeys() is > 0 and var count)
-            {
-                return $"{subject} has failed or hung for {count} of its keys in the last minute, so their reads fail "
-                    + "or return stale values.";
-            }
-
-            return Limiter.IsOverloaded ? $"{subject} is overloaded, so some reads fail as busy." : null;
-        }
-    }
+    /// <inheritdoc cref="LoadLimiter.IsOverloaded"/>
+    public bool IsOverloaded => Limiter.IsOverloaded;
 
     private LoadLimiter Limiter => _runner.Limiter;
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Analysis;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
@@ -72,6 +73,9 @@ internal sealed class SlotCoordinator(
 
     /// <summary>The end of the latest pause of this process that the state machine knows of.</summary>
     private long _resumedAt;
+
+    /// <summary>Is called when a member reports that this node's previous process has crashed.</summary>
+    public Action? OnOwnCrashReported { private get; init; }
 
     /// <summary>Completes when the next tick has published all earlier events.</summary>
     private TaskCompletionSource _nextTick = new();
@@ -204,6 +208,8 @@ internal sealed class SlotCoordinator(
         PeerSession? session = _sessions.GetValueOrDefault(message.Sender.Name);
         SlotStatusMessage? reply = session?.CreateReply();
         if (isDelayed) session?.Send();
+        bool reportsCrash = !request.IsFromPreviousRelease && IsBackFromRecentCrash(message.Sender.Name);
+        if (reportsCrash && reply is not null) reply = reply with { HasReceiverCrashed = true };
         return new PeerResult(PeerStatus.Ok) { Detail = reply };
     }
 
@@ -353,6 +359,7 @@ internal sealed class SlotCoordinator(
     /// <summary>Handles a member's status, from a request or a reply.</summary>
     internal async Task OnStatusAsync(SlotStatusMessage message, bool isDelayed = false)
     {
+        if (message.HasReceiverCrashed) OnOwnCrashReported?.Invoke();
         // An I/O thread must not wait for a step, which is slow on a starved machine.
         while (!_lock.TryEnter(TimeSlice.Milliseconds)) await Volatile.Read(ref _nextTick).Task;
         try
@@ -481,6 +488,14 @@ internal sealed class SlotCoordinator(
         bool isSameProcess = views.Current.States.FindPeer(message.Sender.Name)?.RunId == message.Status.RunId;
         var downtime = TimeSpan.FromMilliseconds(node.Time.Now - downSince);
         return isSameProcess && HybridClock.Between(sentAt, node.Clock.Now) > downtime;
+    }
+
+    // After a long absence, the entries that a member has lost no longer explain its misses.
+    private bool IsBackFromRecentCrash(string member)
+    {
+        if (!Crashes.FollowsCrash(member)) return false;
+        ulong lostAt = replication.Outages.GetLossTime(member);
+        return lostAt == 0 || HybridClock.Between(lostAt, node.Clock.Now).TotalSeconds < KeyHistory.MaxTakeoverSeconds;
     }
 
     // Returns whether the status must be published without delay.

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Store;
@@ -40,22 +41,25 @@ internal sealed class EntryEventDispatcher(
     public void OnLoaded(Flight flight, LoadResult result)
     {
         TimeSpan duration = flight.Call is { HasStarted: true } call ? node.Time.PreciseNow - call.StartedAt : default;
-        if (result.Status is not LoadStatus.Busy) node.Meter.RecordLoad(group.Name, result.Status, duration);
         group.Counters.RecordLoad(result, duration);
+        if (result.Status is LoadStatus.Busy) return;
+
+        node.Meter.RecordLoad(group.Name, result.Status, duration);
+        if (result.IsFailure)
+        {
+            group.Analyzer.Record(flight.Key.Bytes.Span, Tally.FailedLoads);
+            group.OriginMonitor.RecordFailure(result, HasOldValue(flight.Key));
+            return;
+        }
+
+        // A flight without a version loads a key for its owner, which counts that load, or for an audit.
+        group.OriginMonitor.RecordSuccess();
+        if (flight.Version == 0) return;
+        group.Analyzer.RecordLoad(flight.Key.Bytes.Span, duration, flight.Call?.Flights.Count ?? 1, result);
     }
 
     /// <summary>Handles the end of one call of the loader, once the loads of all its keys have completed.</summary>
-    public void OnCompleted(IReadOnlyList<Flight> flights)
-    {
-        group.Replicas.ReplicateLoads(flights);
-        if (flights[0].Call is not { HasStarted: true } call) return;
-
-        TimeSpan duration = node.Time.PreciseNow - call.StartedAt;
-        for (int i = 0; i < flights.Count; i++)
-        {
-            group.Analyzer.RecordLoad(flights[i].Key.Bytes.Span, duration, flights.Count);
-        }
-    }
+    public void OnCompleted(IReadOnlyList<Flight> flights) => group.Replicas.ReplicateLoads(flights);
 
     /// <summary>Handles the eviction or expiration of an entry.</summary>
     public void OnEntryDropped(EntryKey key, bool hasExpired, byte marker)
@@ -68,4 +72,7 @@ internal sealed class EntryEventDispatcher(
         if (Observer is not { } observer || !views.Current.IsServing(reader.GetSlot(key.Bytes))) return;
         observer.OnChanged(key.Bytes, hasExpired ? KeyChange.Expired : KeyChange.Evicted);
     }
+
+    private bool HasOldValue(in CacheKey key) =>
+        reader.Peek(key) is { State: EntryState.Found } or { CacheStatus.IsStale: true };
 }

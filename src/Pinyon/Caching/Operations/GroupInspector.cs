@@ -55,6 +55,7 @@ internal sealed class GroupInspector(
         {
             IsAudited = group.Options.AuditRatio > 0,
             IsReadThrough = group.HasLoader || group.Analyzer.HasFactories,
+            OriginName = group.Options.OriginName,
         });
 
     /// <summary>
@@ -77,21 +78,30 @@ internal sealed class GroupInspector(
         // Update the hot keys here, because the periodic update runs only if the group has a near cache.
         hotKeys.Tick(node.EntryTime.Now);
         PeerResult result = PeerResultMapper.ToResult(entry, attributes.ContentType);
+        if (entry.CacheStatus.IsStale) result = result with { CacheStatus = GetStaleStatus(key, entry) };
         var usage = new KeyUsage(hotKeys.Contains(key.Hash), [.. group.NearCache?.GetHolderNames(key) ?? []]);
         return result with { Detail = Describe(usage, key, entry, attributes.Tags.Span), NearCacheMilliseconds = 0 };
     }
 
+    // Returns the status with which the next read gets a stale value: at once, or only if its load fails.
+    private CacheStatus GetStaleStatus(in CacheKey key, EntryHeader entry)
+    {
+        reader.ApplyStaleIfError(key.Hash, ref entry);
+        return entry.IsMissing ? entry.CacheStatus with { Kind = CacheStatusKind.StaleAfterLoad } : entry.CacheStatus;
+    }
+
     private KeyUsage Describe(KeyUsage usage, in CacheKey key, in EntryHeader entry, ReadOnlySpan<byte> tags)
     {
+        if (entry is { State: EntryState.Found } or { CacheStatus.IsStale: true })
+        {
+            usage = usage with { Length = (uint)entry.Length, Tags = tags.IsEmpty ? default : TagList.Decode(tags) };
+        }
+
         Removal removal = group.Analyzer.FindRemoval(key.Hash);
         if (removal == default) removal = group.Analyzer.Takeovers.Find(key.Slot) ?? default;
         return entry switch
         {
-            { State: EntryState.Found } => usage with
-            {
-                Length = (uint)entry.Length,
-                Tags = tags.IsEmpty ? default : TagList.Decode(tags),
-            },
+            { State: EntryState.Found } => usage,
             { State: EntryState.NegativeHit } => usage with { IsNegative = true },
             { State: EntryState.Stale } => usage with
             {

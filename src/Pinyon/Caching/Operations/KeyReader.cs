@@ -218,6 +218,7 @@ internal sealed class KeyReader(
         if (entry.CacheStatus.IsStale)
         {
             counters.StaleAnswers.Add(1);
+            analyzer.Record(key.Bytes, Tally.StaleAnswers);
             CountMiss(key, entry with { State = EntryState.Stale }, options);
         }
         else

@@ -47,7 +47,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         Options = options;
         SlotMapping = SlotMapping.Create(options.SlotSource, options.Name);
         _node = node;
-        Analyzer = new GroupAnalyzer(Name, shared.KeyHistory, shared.KeyPatterns, node.Clock);
+        Analyzer = new GroupAnalyzer(options, shared.KeyHistory, shared.KeyPatterns, node.Clock);
 
         // 1. The store, and access to its entries.
         _share = memory.AddShare(options.CapacityShare, isActive: hasShare);
@@ -58,6 +58,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes, memory.Bytes);
         Watermarks = new InvalidationWatermarks(GroupStoreFactory.GetWatermarkBytes(budgetBytes, plan));
         Origin = new OriginHealth(node.Time, options.MaxConcurrentLoads);
+        OriginMonitor = new OriginMonitor(Origin, node.Time);
         var reader = new EntryReader(_store, Watermarks, node.EntryTime)
         {
             SlotMapping = SlotMapping,
@@ -259,6 +260,11 @@ internal sealed class LocalGroup : IAsyncDisposable
 
     /// <summary>The failures of this node's loader, and of the loaders that reload this node's entries.</summary>
     public OriginHealth Origin { get; }
+
+    public OriginMonitor OriginMonitor { get; }
+
+    /// <summary>What is wrong with the origin of this node's loader, or null.</summary>
+    public OriginState? OriginState => Loader is null ? null : OriginMonitor.GetState(Loader.IsOverloaded);
 
     public LoadResultStore LoadResults { get; }
 

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
@@ -181,6 +182,11 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
         PeerItem item = request.Items[index];
         LoadOutcome? outcome = waiter.Outcome;
+        if (outcome is FoundLoad { CacheStatus.IsStale: true })
+        {
+            group.Analyzer.Record(item.Key.Bytes.Span, Tally.StaleAnswers);
+        }
+
         if (outcome is NotFoundLoad) return CreateMiss(item);
         if (outcome is not null) return PeerResultMapper.ToResult(outcome).Trim(item.ReadOptions);
         node.Counters.Redirects.Add(1);

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Messages;
 using Pinyon.Operations;
 
@@ -19,11 +20,9 @@ internal static class FailureCounter
             group.Counters.Failures.Add(1);
 
             // The owner has counted a miss if the read has failed while it waited for a loader.
-            bool mayBeCounted = failure is CacheFailure.TimedOut or CacheFailure.Busy;
-            if (call.Operation.IsNearCacheable() && !mayBeCounted)
-            {
-                group.Analyzer.RecordFailedRead(call.Items[i].Key.Bytes.Span);
-            }
+            if (!call.Operation.IsNearCacheable()) continue;
+            bool mayBeCounted = failure is CacheFailure.TimedOut or CacheFailure.Busy or CacheFailure.LoadFailed;
+            group.Analyzer.Record(call.Items[i].Key.Bytes.Span, mayBeCounted ? Tally.FailedMisses : Tally.FailedReads);
         }
     }
 
@@ -34,6 +33,6 @@ internal static class FailureCounter
     }
 
     // Returns whether an owner that works gives this error too.
-    private static bool IsAnswer(CacheFailure failure) => failure is CacheFailure.TooLarge or CacheFailure.LoadFailed
-        or CacheFailure.NotANumber or CacheFailure.Overflow or CacheFailure.WrongType or CacheFailure.OutOfMemory;
+    private static bool IsAnswer(CacheFailure failure) => failure is CacheFailure.TooLarge or CacheFailure.NotANumber
+        or CacheFailure.Overflow or CacheFailure.WrongType or CacheFailure.OutOfMemory;
 }

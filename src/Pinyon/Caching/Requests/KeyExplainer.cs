@@ -30,6 +30,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             .Select(index => view.Members[index])
             .Where(member => member.Name != owner.Name && view.FindLink(member.Name)?.State is not LinkState.Down);
         bool isFound = result.Status is PeerStatus.Found;
+        bool hasValue = isFound || result.CacheStatus.IsStale;
         KeyUsage usage = result.Detail as KeyUsage ?? new(IsHot: false, LeaseHolders: []);
         bool isMissing = !isFound && !usage.IsNegative;
         string type = result.Type is EntryType.SortedSet ? "zset" : SnakeCase<EntryType>.Of(result.Type);
@@ -41,6 +42,8 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             FallbackNodes = [.. successors.Take(FallbackNodeCount)],
             Replicas = [.. successors.Take(replicaCount)],
             IsFound = isFound,
+            IsStale = result.CacheStatus.IsStale,
+            IsServedStale = result.CacheStatus is { IsStale: true, Kind: not CacheStatusKind.StaleAfterLoad },
             Version = result.Version,
             Age = isFound ? HybridClock.Between(result.Version, node.Clock.Now) : null,
             TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
@@ -49,8 +52,8 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             IsCachedAsNotFound = usage.IsNegative,
             MissCause = isMissing ? usage.MissCause : null,
             MissingFor = isMissing ? TimeSpan.FromSeconds(usage.MissingSeconds) : null,
-            Type = isFound ? type : null,
-            Length = isFound ? usage.Length : null,
+            Type = hasValue ? type : null,
+            Length = hasValue ? usage.Length : null,
             Tags = [.. TagList.Describe(tags)],
         };
     }

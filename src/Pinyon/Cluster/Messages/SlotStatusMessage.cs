@@ -19,6 +19,12 @@ internal sealed record SlotStatusMessage(SlotStatus Status, ulong Sequence, Memb
     public Member[] Introductions { get; init; } = [];
 
     /// <summary>
+    /// Whether the receiver's process has replaced one that crashed, which only other members can know. It is set only
+    /// in a reply, and never for a node of protocol 4.
+    /// </summary>
+    public bool HasReceiverCrashed { get; init; }
+
+    /// <summary>
     /// Returns a status that a member decodes and then ignores, because it names that member as its sender. Its lists
     /// are not empty, so that their encoding is tested too.
     /// </summary>

@@ -27,10 +27,19 @@ internal sealed class CrashHistory
     {
         using (_lock.Enter())
         {
-            Crash[] crashes = _members.TryGetValue(member, out MemberRun known) ? known.GetCrashes(runId, now) : [];
-            _members[member] = new MemberRun(runId, isLeaving, now, crashes);
+            bool isKnown = _members.TryGetValue(member, out MemberRun known);
+            _members[member] = new MemberRun(runId, isLeaving, now, isKnown ? known.GetCrashes(runId, now) : [])
+            {
+                FollowsCrash = isKnown && (runId == known.RunId ? known.FollowsCrash : !known.IsLeaving),
+            };
             if (_members.Count > MaxMembers) _members.Remove(_members.MinBy(each => each.Value.SeenAt).Key);
         }
+    }
+
+    /// <summary>Returns whether a member's latest process has replaced one that crashed.</summary>
+    public bool FollowsCrash(string member)
+    {
+        using (_lock.Enter()) return _members.GetValueOrDefault(member).FollowsCrash;
     }
 
     /// <summary>Returns the number of recent crashes of each member that is in a crash loop, by name.</summary>
@@ -51,6 +60,8 @@ internal sealed class CrashHistory
     /// <summary>A member's latest process, and the crashes of its earlier processes, oldest first.</summary>
     private readonly record struct MemberRun(ulong RunId, bool IsLeaving, long SeenAt, Crash[] Crashes)
     {
+        public bool FollowsCrash { get; init; }
+
         /// <summary>Returns the crashes, given that the process <paramref name="runId"/> is running now.</summary>
         public Crash[] GetCrashes(ulong runId, long now) =>
             runId == RunId || IsLeaving ? Crashes : AddCrash(runId, now);

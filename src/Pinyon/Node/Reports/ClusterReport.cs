@@ -32,13 +32,13 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes)
     {
         NodeSnapshot[] nodes = [.. Members.Select(member => member.Report?.Analysis).OfType<NodeSnapshot>()];
-        AnalysisReport report = ReportBuilder.Build(nodes, seesGroup) with
+        AnalysisReport report = ReportBuilder.Build(nodes, seesGroup, seesNodes) with
         {
             MissingMembers = [.. Members.Where(member => member.Report is null).Select(member => member.Member.Name)],
         };
 
         // Every reader sees the names of members, but the members' problems can name any group.
-        IEnumerable<AnalysisFinding> problems = seesNodes ? FindCrashLoops().Concat(FindMemberProblems()) : [];
+        IEnumerable<AnalysisFinding> problems = seesNodes ? FindCrashes().Concat(FindMemberProblems(seesGroup)) : [];
         report = report with { Findings = ReportBuilder.Rank([.. FindLostMembers(), .. problems, .. report.Findings]) };
         if (!seesNodes) return report with { DotnetClients = 0, MissingDotnetClients = 0 };
 
@@ -63,28 +63,39 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     /// <summary>Adds the problems that no single member can report to those of the collecting node.</summary>
     public ClusterReport WithClusterProblems()
     {
-        HealthProblem[] problems = [.. FindCrashLoops().Select(each => new HealthProblem(each.Code, each.Message))];
+        HealthProblem[] problems = [.. FindCrashes().Select(each => new HealthProblem(each.Code, each.Message))];
         return this with { Members = [.. Members.Select(row => row.Member.Name == Self ? Add(row) : row)] };
 
         MemberStatus Add(MemberStatus row) =>
             row with { Report = row.Report! with { Problems = [.. problems, .. row.Report.Problems] } };
     }
 
-    private static AnalysisFinding CreateFinding(string code, string? member, string message) => new()
+    private static AnalysisFinding CreateFinding(HealthProblem problem, string? member) => new()
     {
-        Code = code,
+        Code = problem.Code,
+        Group = problem.Group,
         Subject = member,
-        Message = message,
-        NextStep = HealthProblem.GetFix(code),
-        Severe = HealthProblem.IsSevere(code),
+        Message = problem.Message,
+        NextStep = problem.Advice ?? HealthProblem.GetFix(problem.Code),
+        Severe = problem.IsSevere(),
     };
+
+    private static AnalysisFinding CreateFinding(string code, string member, string message) =>
+        CreateFinding(new HealthProblem(code, message), member);
 
     private IEnumerable<AnalysisFinding> FindLostMembers()
     {
         if (LostMembers.Count == 0) yield break;
-        (string code, string message) = DescribeLostMembers(LostMembers);
-        yield return CreateFinding(code, LostMembers is [var only] ? only : null, message);
+        yield return CreateFinding(DescribeLostMembers(LostMembers), LostMembers is [var only] ? only : null);
     }
+
+    // Returns one finding for each member that keeps crashing, or is back after a crash.
+    private IEnumerable<AnalysisFinding> FindCrashes() => FindCrashLoops()
+        .Concat(Members.Where(row => row.Report is { HasCrashed: true }).Select(row => CreateFinding(
+            HealthProblem.RestartedMember,
+            row.Member.Name,
+            $"{row.Member.Name} has crashed and restarted, and has lost its entries without a replica.")))
+        .DistinctBy(finding => finding.Subject, StringComparer.Ordinal);
 
     // Uses the highest count for each crashing member, because a member that started later has seen fewer crashes.
     private IEnumerable<AnalysisFinding> FindCrashLoops() => Members
@@ -98,7 +109,7 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
                 + $"{CrashHistory.Window.TotalMinutes} minutes."));
 
     // Returns one finding for each missing member, and one for each problem however many members have it.
-    private IEnumerable<AnalysisFinding> FindMemberProblems()
+    private IEnumerable<AnalysisFinding> FindMemberProblems(Func<string, bool> seesGroup)
     {
         MemberStatus[] missing = [.. Members.Where(member => member.Report is null)];
         foreach (MemberStatus member in missing)
@@ -111,12 +122,14 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
         var problems = Members
             .SelectMany(member => member.Report?.Problems ?? [], (member, problem) => (member.Member.Name, problem))
             .Where(each => missing.Length == 0 || each.problem.Code is not HealthProblem.UnreachableMembers)
+            .Where(each => each.problem.Group is not { } group || seesGroup(group))
             .GroupBy(each => each.problem, each => each.Name);
         foreach (IGrouping<HealthProblem, string> names in problems)
         {
             (string code, string message) = names.Key;
             if (code is not HealthProblem.SlowMember) message = $"On {string.Join(", ", names)}: {message}";
-            yield return CreateFinding(code, names.ToArray() is [var only] ? only : null, message);
+            string? member = names.ToArray() is [var only] ? only : null;
+            yield return CreateFinding(names.Key with { Message = message }, member);
         }
     }
 }

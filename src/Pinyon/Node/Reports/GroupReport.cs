@@ -1,4 +1,5 @@
 using Pinyon.Groups;
+using Pinyon.Loading;
 
 namespace Pinyon.Reports;
 
@@ -20,6 +21,12 @@ internal sealed record GroupReport(
 
     /// <summary>The used fraction of the group's limit on entries that may not be evicted.</summary>
     public double UnevictableUsage { get; init; }
+
+    /// <inheritdoc cref="GroupOptions.OriginName"/>
+    public string? OriginName { get; init; }
+
+    /// <summary>What is wrong with the group's origin on the member, or null. Protocol 4 does not report it.</summary>
+    public OriginState? OriginState { get; init; }
 
     /// <summary>Returns the formatted values of the options that members exchange, by configuration key.</summary>
     public static IReadOnlyDictionary<string, string> DescribeSettings(GroupOptions options) =>

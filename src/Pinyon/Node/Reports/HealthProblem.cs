@@ -37,10 +37,13 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member that the message names keeps crashing. Only a diagnosis or analysis reports this.</summary>
     public const string CrashLoop = "crash_loop";
 
+    /// <summary>The named member is back after a recent crash. Only a diagnosis or analysis reports this.</summary>
+    public const string RestartedMember = "restarted_member";
+
     /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
     public const string MissingReplicas = "missing_replicas";
 
-    /// <summary>The origin of a group is failing or overloaded.</summary>
+    /// <summary>The origin of a group is failing, slow or overloaded.</summary>
     public const string Origin = "origin";
 
     /// <summary>The headers of a group's origin keep its values from being served from the cache.</summary>
@@ -76,6 +79,18 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>A server's configuration has a change that takes effect only after a restart.</summary>
     public const string NeedsRestart = "needs_restart";
 
+    /// <summary>The affected group, if only readers of that group may see the message.</summary>
+    public string? Group { get; init; }
+
+    /// <summary>What to do about this problem, if that is more specific than <see cref="GetFix"/>.</summary>
+    public string? Advice { get; init; }
+
+    /// <summary>Whether this problem makes requests fail, although others of its kind need not.</summary>
+    public bool FailsRequests { get; init; }
+
+    /// <summary>Returns whether this problem makes requests fail.</summary>
+    public bool IsSevere() => FailsRequests || GetSeverity(Code) > 0;
+
     /// <summary>Returns 0 if requests succeed despite a problem, and a higher number the more of them fail.</summary>
     public static int GetSeverity(string code) => code switch
     {
@@ -84,9 +99,6 @@ internal sealed record HealthProblem(string Code, string Message)
         RefusedUpdates or FullGroup => 1,
         _ => 0,
     };
-
-    /// <summary>Returns whether a kind of problem makes requests fail.</summary>
-    public static bool IsSevere(string code) => GetSeverity(code) > 0;
 
     /// <summary>Returns what an operator should do about a kind of problem.</summary>
     public static string GetFix(string code) => code switch
@@ -106,11 +118,14 @@ internal sealed record HealthProblem(string Code, string Message)
         CrashLoop =>
             "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
             + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",
+        RestartedMember =>
+            "Read the exit code and the log of its previous run, and write the missing keys again, unless a loader "
+            + "does. A replica prevents such a loss. This message ends after ten minutes.",
         PendingRemovals => "Restore its connection to the cluster. If it stops first, clear its groups.",
         MissingReplicas =>
             "Bring back the members that are down, and stop no other until the replicas are back. If the replicas do "
             + "not fit, add memory or members, or delete entries.",
-        Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
+        Origin => "Read the logs of the origin and the members. On a server, --check tests the group's settings.",
         UncachedOrigin =>
             "Make the origin send a max-age, or set the group's override-cache-headers: on lets the group's lifetime "
             + "win, and off accepts the origin's headers without this warning.",

@@ -125,6 +125,9 @@ internal sealed record MemberReport
     /// </summary>
     public IReadOnlyDictionary<string, int>? CrashLoops { get; init; }
 
+    /// <summary>Whether the member's process has replaced a crashed one within the last ten minutes.</summary>
+    public bool HasCrashed { get; init; }
+
     /// <summary>The requests of the member's most active clients. Set only for an analysis.</summary>
     public IReadOnlyList<ClientLoad>? ClientLoads { get; init; }
 

@@ -98,6 +98,7 @@ internal sealed class MemberReporter(
             UnreachableMembers = unreachableMembers,
             SlowLinks = LinkMonitor.SlowLinks,
             CrashLoops = diagnose || analysis is not null ? slots.Crashes.FindCrashLoops(node.Time.Now) : null,
+            HasCrashed = keyHistory.IsCrashRecent,
             LostMembers = lost,
             LostAddresses = lost.ToDictionary(name => name, FormatLostAddress, StringComparer.Ordinal),
             AwaitedClusterSize = slots.Separation?.ClusterSize,
@@ -206,6 +207,8 @@ internal sealed class MemberReporter(
             diagnose ? GroupReport.DescribeSettings(group.Options) : null)
         {
             UnevictableUsage = group.SlotScanner.UnevictableUsage,
+            OriginName = group.Options.OriginName,
+            OriginState = group.OriginState,
         });
     }
 

@@ -2,6 +2,7 @@ using Pinyon.Diagnostics;
 using Pinyon.Groups;
 using Pinyon.Migration;
 using Pinyon.Operations;
+using Pinyon.Values;
 using Pinyon.Views;
 using Pinyon.Views.Slots;
 
@@ -145,7 +146,13 @@ internal sealed class NodeHealth(
         }
 
         if (source.ReplicaMonitor.Problem is { } replicas) yield return new(HealthProblem.MissingReplicas, replicas);
-        foreach (string origin in Find(group => group.Loader?.Problem)) yield return new(HealthProblem.Origin, origin);
+        foreach (LocalGroup group in groups.All)
+        {
+            // A slow origin fails no read, so only the reports of the whole cluster mention it.
+            if (group.OriginState is not { Fault: not OriginFault.Slow } origin) continue;
+            yield return OriginJudge.Describe(group.Name, group.Options.OriginName, origin);
+        }
+
         if (groups.Problem is { } settings) yield return new(HealthProblem.Groups, settings);
         string? copies = Find(group => group.UnstoredCopies.Problem).FirstOrDefault();
         if (copies is not null) yield return new(HealthProblem.UnstoredCopies, copies);

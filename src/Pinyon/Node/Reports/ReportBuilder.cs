@@ -14,9 +14,13 @@ internal static class ReportBuilder
     /// <summary>Creates the parts of a report that concern keys. The caller adds members and clients.</summary>
     /// <param name="nodes">The snapshots of the members that replied.</param>
     /// <param name="seesGroup">Returns whether the reader may see a group. Other groups count in no total.</param>
-    public static AnalysisReport Build(NodeSnapshot[] nodes, Func<string, bool> seesGroup)
+    /// <param name="seesOrigins">Whether the reader may see the addresses of origins.</param>
+    public static AnalysisReport Build(NodeSnapshot[] nodes, Func<string, bool> seesGroup, bool seesOrigins)
     {
-        IEnumerable<GroupSnapshot> visible = nodes.SelectMany(node => node.Groups).Where(part => seesGroup(part.Name));
+        IEnumerable<GroupSnapshot> visible = nodes
+            .SelectMany(node => node.Groups)
+            .Where(part => seesGroup(part.Name))
+            .Select(part => seesOrigins ? part : part with { OriginName = null });
         GroupSnapshot[] groups =
             [.. GroupSnapshot.Merge(visible, MaxPatterns).OrderByDescending(group => group.Rows.Sum(row => row.Reads))];
         return new AnalysisReport
@@ -41,6 +45,7 @@ internal static class ReportBuilder
     [
         .. findings
             .OrderByDescending(static finding => HealthProblem.GetSeverity(finding.Code))
+            .ThenByDescending(static finding => finding.Severe)
             .ThenByDescending(static finding => finding.Code is WorkloadAdvisor.StaleValues),
     ];
 
@@ -53,6 +58,7 @@ internal static class ReportBuilder
     {
         Name = group.Name,
         Traffic = Summarize([group]),
+        Origin = DescribeOrigin(group),
         MemoryEstimated = group.IsMemoryEstimated,
         ScannedPercent = 100 - group.UnscannedPercent,
         Audited = group.IsAudited,
@@ -66,6 +72,22 @@ internal static class ReportBuilder
         MissedKeys = group.MissedKeys,
         LargestKeys = group.LargestKeys,
     };
+
+    private static OriginAnalysis? DescribeOrigin(GroupSnapshot group)
+    {
+        if (Sum(Tally.Loads) + Sum(Tally.FailedLoads) + Sum(Tally.StaleAnswers) == 0) return null;
+        return new OriginAnalysis
+        {
+            Name = group.OriginName,
+            NotModified = Sum(Tally.NotModifiedLoads),
+            NotFound = Sum(Tally.NotFoundLoads),
+            Bytes = Sum(Tally.LoadedBytes),
+            StaleAnswers = Sum(Tally.StaleAnswers),
+            Latency = DurationHistogram.Sum([group.LoadDurations]).Summarize(),
+        };
+
+        long Sum(Tally tally) => group.Rows.Sum(row => row[tally]);
+    }
 
     private static PatternAnalysis Describe(PatternRow row, GroupSnapshot group) => new()
     {
@@ -98,7 +120,9 @@ internal static class ReportBuilder
                 NoRecord = rows.Sum(row => row.UnexplainedMisses),
             },
             FailedReads = Sum(Tally.FailedReads),
+            FailedMisses = Sum(Tally.FailedMisses),
             Loads = Sum(Tally.Loads),
+            FailedLoads = Sum(Tally.FailedLoads),
             AvoidedLoads = groups.Sum(CountAvoidedLoads),
             SavedLoadMs = saved.Length == 0 ? null : Math.Round(saved.Sum()),
             Estimated = groups.Any(group => group.AreReadsEstimated),

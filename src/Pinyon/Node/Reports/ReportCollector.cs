@@ -112,7 +112,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
                 Report = reporter.CreateReport(unreachable, analysis),
             };
             MemberStatus[] all = [.. otherRows.Append(ownRow).OrderBy(row => row.Member.Name, StringComparer.Ordinal)];
-            var cluster = new ClusterReport(view.Self.Name, SlowMemberJudge.Combine(all));
+            var cluster = new ClusterReport(view.Self.Name, OriginJudge.Combine(SlowMemberJudge.Combine(all)));
             return kind is ReportKind.Diagnosis ? cluster.WithClusterProblems() : cluster;
         }
         finally

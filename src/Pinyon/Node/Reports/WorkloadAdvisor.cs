@@ -33,7 +33,7 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group)
         if (row.Hits > 0 || row.UnexplainedMisses < MinMisses) return null;
 
         // If these keys are loaded or stored themselves, a different spelling does not explain their misses.
-        if (row[Tally.Loads] + row[Tally.Entries] > 0) return null;
+        if (row[Tally.Loads] + row[Tally.FailedLoads] + row[Tally.Entries] > 0) return null;
 
         PatternRow? written = group.Rows.FirstOrDefault(other =>
             other is { Reads: 0 } && other[Tally.Entries] > 0 && Normalize(other.Pattern) == Normalize(row.Pattern));
