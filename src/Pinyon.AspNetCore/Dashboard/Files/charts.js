@@ -18,7 +18,7 @@ let last = null;
 let history = [];
 
 export function showTraffic({ name, seconds, groups, members }) {
-    const totalOf = counter => sum(groups.map(group => group[counter] ?? 0)); // An older node counts no failures.
+    const totalOf = counter => sum(groups.map(group => group[counter]));
     const totals = Object.fromEntries(COUNTERS.map(counter => [counter, totalOf(counter)]));
     record({ name, seconds, up: members.filter(isUp).length, ...totals });
     const now = history.at(-1) ?? {};
