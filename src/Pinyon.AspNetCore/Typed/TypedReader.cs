@@ -230,6 +230,10 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
             return unshared.IsConsumed ? throw new NotSupportedException(unshared.Loss) : unshared.Value;
         }
 
+        // The application can have replaced the typed loader by a loader of bytes.
+        var entry = new CacheEntry { Bytes = loaded.Bytes, Flags = loaded.Flags, ContentType = loaded.ContentType };
+        if (!CheckType(entry)) return default;
+
         // 3. Store it, unless it may have tags. This write would not notice the removal of a tag during the load.
         bool mayHaveTags = loaded.Tags is [_, ..] || LoadedValueRead.IsTracked(_group.Api.Options);
         if (unusable is { } old && loaded.IsStorable && !mayHaveTags)
@@ -242,7 +246,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
             await TryUpdateAsync(_group.TrySetAsync(key, value, isUnchanged, cancellationToken));
         }
 
-        return _codec.Read(loaded.Bytes);
+        return GetCodec(entry).Read(entry.Bytes);
     }
 
     /// <summary>The read of one key that L1 could not serve.</summary>

@@ -8,6 +8,7 @@ using Pinyon.TestKit;
 namespace Pinyon.AspNetCore.Tests.Loading;
 
 /// <summary>The rules under which a loader runs hold for every way to supply one, on real threads.</summary>
+[Trait("Tier", "integration")]
 public sealed class LoaderRuleTests
 {
     private const int Limit = 4;
@@ -258,7 +259,7 @@ public sealed class LoaderRuleTests
         try
         {
             // The cluster's clock stands still, so loads that wait for each other would wait forever.
-            await test(cluster).WaitAsync(TimeSpan.FromSeconds(double.Parse(Environment.GetEnvironmentVariable("TT") ?? "60")), TimeProvider.System);
+            await test(cluster).WaitAsync(TimeSpan.FromMinutes(1), TimeProvider.System);
         }
         finally
         {

@@ -289,23 +289,28 @@ public sealed class LambdaGroupTests
     [InlineData("group")]
     public void An_object_with_an_infinite_lifetime_replaces_an_entry_of_another_type(string source) =>
         VirtualCluster.Run(
-            nodes: 2,
-            pinyon => pinyon
-                .AddGroup(
+            nodes: 1,
+            pinyon => pinyon.AddGroup("trees", group =>
+            {
+                group.TimeToLive = Timeout.InfiniteTimeSpan;
+                group.Loader = (_, _, _) =>
+                    new(LoadResult.Found("[1]"u8.ToArray()) with { Flags = TypeIdentifier.MinId + 1 });
+            }),
+            async cluster =>
+            {
+                VirtualNode reader = await cluster.AddAsync(pinyon => pinyon.AddGroup(
                     "trees",
                     (int id, CancellationToken _) => Task.FromResult(Load(id)),
                     group => group.TimeToLive = Timeout.InfiniteTimeSpan,
-                    (_, _) => new() { TimeToLive = source is "entry" ? Timeout.InfiniteTimeSpan : null })
-                .AddGroup("trees", group => group.Loader = (_, _, _) =>
-                    new(LoadResult.Found("[1]"u8.ToArray()) with { Flags = TypeIdentifier.MinId + 1 })),
-            async cluster =>
-            {
-                (await Trees(cluster.Nodes[0]).GetAsync(1)).ShouldBe(new Tree(1));
+                    (_, _) => new() { TimeToLive = source is "entry" ? Timeout.InfiniteTimeSpan : null }));
+                int id = Enumerable.Range(1, 100).First(id => cluster.GetOwner($"{id}") != reader);
+
+                (await Trees(reader).GetAsync(id)).ShouldBe(new Tree(id));
                 await cluster.AdvanceAsync(TimeSpan.FromSeconds(61));
 
-                (await Trees(cluster.Nodes[1]).GetIfPresentAsync(1)).ShouldBe(new Tree(1));
-                (await cluster.Nodes[1].GetGroup("trees").GetIfPresentAsync("1"))!.Value.TimeToLive.ShouldBeNull();
-                _loads.ShouldBe([1]);
+                (await Trees(reader).GetIfPresentAsync(id)).ShouldBe(new Tree(id));
+                (await cluster.Nodes[0].GetGroup("trees").GetIfPresentAsync($"{id}"))!.Value.TimeToLive.ShouldBeNull();
+                _loads.ShouldBe([id]);
             });
 
     [Fact]
@@ -338,13 +343,16 @@ public sealed class LambdaGroupTests
         });
 
     [Fact]
-    public void Only_a_few_callers_load_for_themselves_while_a_removal_is_pending() => VirtualCluster.Run(
+    public void Callers_load_for_themselves_within_the_limit_while_a_removal_is_pending() => VirtualCluster.Run(
         nodes: 1,
-        pinyon => pinyon.AddGroup("trees", async (int id, TimeProvider time, CancellationToken token) =>
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(100), time, token);
-            return Load(id);
-        }),
+        pinyon => pinyon.AddGroup(
+            "trees",
+            async (int id, TimeProvider time, CancellationToken token) =>
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(100), time, token);
+                return Load(id);
+            },
+            group => group.MaxConcurrentLoads = 4),
         async cluster =>
         {
             var removals = cluster.Nodes[0].GetGroup("trees").Api.Removals;
@@ -355,9 +363,9 @@ public sealed class LambdaGroupTests
             Task<Tree?>[] reads =
                 [.. Enumerable.Range(0, 40).Select(_ => Trees(cluster.Nodes[0]).GetAsync(1).AsTask())];
 
-            var error = await Assert.ThrowsAsync<CacheException>(() => Task.WhenAll(reads));
-            error.Failure.ShouldBe(CacheFailure.OwnerUnreachable);
-            (reads.Count(read => read.IsCompletedSuccessfully), _loads.Count).ShouldBe((16, 17));
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(350));
+            _loads.Count.ShouldBe(1 + 4 + 4);
+            (await Task.WhenAll(reads)).ShouldAllBe(tree => tree == new Tree(1));
             removals.TagsReplayed -= fail;
         });
 
