@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
@@ -171,7 +172,10 @@ internal static class ServerHost
             new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time, provider.GetService<MemoryBudget>()));
         services.AddSingleton<ReportResponseLimiter>();
         services.AddSingleton<StreamingResponse>();
-        services.AddSingleton<AbortedResponseReporter>();
+        services.AddSingleton(provider => new AbortedResponseReporter(
+            provider.GetRequiredService<PinyonNode>().Self.Name,
+            provider.GetRequiredService<IMeterFactory>(),
+            provider.GetRequiredService<ILogger<AbortedResponseReporter>>()));
         services.AddSingleton<MemberList>();
         services.AddSingleton<NodeLeaver>();
         services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.Reports);

@@ -117,7 +117,7 @@ internal sealed class TypedLoader<TKey, TValue>(
 internal delegate ValueTask<Func<TKey, LoadedObject<TValue>>> ObjectLoader<TKey, TValue>(
     TKey[] keys, IServiceProvider scope, CancellationToken cancellationToken);
 
-/// <summary>A loaded object that its bytes do not restore, so that only one reader in this process can use it.</summary>
+/// <summary>A loaded object that its bytes do not restore, so that only one local reader can use it.</summary>
 /// <param name="Value">The object.</param>
 /// <param name="Loss">Describes what the bytes lack.</param>
 /// <param name="IsConsumed">Whether serializing has used the object up.</param>

@@ -15,7 +15,7 @@ internal static class RequestCodec
 {
     // Wire format:
     //   header    operation u8 | flags u8 | ring checksum u64 | clock u64 | not after u64 | wait ms u32
-    //             | fallback rank u8 | fields of newer versions …
+    //             | fallback rank u8 | load depth u16, unless it is zero | fields of newer versions …
     //   metadata  group | sender | traceparent | number of items u32 | items …
     //   payload   the items' values, concatenated
     //
@@ -34,6 +34,7 @@ internal static class RequestCodec
     private const int WaitOffset = NotAfterOffset + sizeof(ulong);
     private const int FallbackRankOffset = WaitOffset + sizeof(uint);
     private const int HeaderLength = FallbackRankOffset + sizeof(byte);
+    private const int NestedHeaderLength = HeaderLength + sizeof(ushort);
 
     [Flags]
     private enum HeaderFlags : byte
@@ -65,7 +66,8 @@ internal static class RequestCodec
             if (includesValues) payloadLength += item.Value.Length;
         }
 
-        var message = new MessageWriter(writer, HeaderLength, metadataLength, payloadLength);
+        int headerLength = header.LoadDepth == 0 ? HeaderLength : NestedHeaderLength;
+        var message = new MessageWriter(writer, headerLength, metadataLength, payloadLength);
         message.Write((byte)request.Operation);
         message.Write((byte)FlagsOf(header));
         message.Write(header.RingChecksum);
@@ -73,6 +75,7 @@ internal static class RequestCodec
         message.Write(header.NotAfter);
         message.Write((uint)Math.Min(header.WaitMilliseconds, uint.MaxValue));
         message.Write((byte)header.FallbackRank);
+        if (header.LoadDepth != 0) message.Write(header.LoadDepth);
         message.Write((uint)metadataLength);
         message.Write(request.Group);
         message.Write(header.Sender);
@@ -118,7 +121,7 @@ internal static class RequestCodec
         ReadOnlyMemory<byte> message, ValueStream? streamedPayload, out PeerRequest? request)
     {
         request = null;
-        Span<byte> fields = stackalloc byte[HeaderLength];
+        Span<byte> fields = stackalloc byte[NestedHeaderLength];
         fields.Clear();
         var reader = new MessageReader(message, streamedPayload, fields);
         var operation = (PeerOperation)fields[0];
@@ -130,8 +133,12 @@ internal static class RequestCodec
         }
 
         string group = reader.ReadName();
-        PeerHeader header =
-            ReadHeader(fields) with { Sender = reader.ReadName(), TraceParent = ReadTrace(ref reader) };
+        PeerHeader header = ReadHeader(fields) with
+        {
+            LoadDepth = BinaryPrimitives.ReadUInt16LittleEndian(fields[HeaderLength..]),
+            Sender = reader.ReadName(),
+            TraceParent = ReadTrace(ref reader),
+        };
         if (reader.IsMalformed) return ProtocolError.Malformed;
         if (group.Length is 0 or > MaxNameLength) return ProtocolError.BadGroup;
         if (header.Sender.Length > MaxNameLength) return ProtocolError.BadSender;

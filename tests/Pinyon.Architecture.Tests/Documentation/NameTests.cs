@@ -42,7 +42,7 @@ public sealed partial class NameTests
         "ExcludeForeignKeyFromMigrations", "Microsoft.EntityFrameworkCore.Sqlite", "pg_locks", "pg_read_all_stats",
         "Microsoft.EntityFrameworkCore.SqlServer", "UseSqlServer", "Timeout.InfiniteTimeSpan",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
-        "IQueryTranslationPreprocessorFactory", "IHttpContextAccessor",
+        "IQueryTranslationPreprocessorFactory", "IHttpContextAccessor", "DbContext", "DbDataSource",
 
         // The environment's proxy settings
         "http_proxy", "https_proxy", "no_proxy",
@@ -52,6 +52,7 @@ public sealed partial class NameTests
 
         // Test runners, HTTP, sizes
         "FullyQualifiedName", "A_missing_key_is_loaded_once", "Allow", "Authorization", "Expires", "KiB",
+        "Forwarded",
 
         // Redis and its clients
         "Errorstats", "RedisCache", "avg_ttl", "execute_command", "set_many",

@@ -199,7 +199,7 @@ internal sealed record MessageKind(
         var nested = new PeerReadOptions { Nesting = LoadNesting.NeedsFreePermit };
         yield return new(PeerOperation.Load, "g", header, [item with { ReadOptions = nested }]);
         nested = nested with { Nesting = LoadNesting.LendsPermit };
-        yield return new(PeerOperation.Load, "g", header, [item with { ReadOptions = nested }]);
+        yield return new(PeerOperation.Load, "g", header with { LoadDepth = 4 }, [item with { ReadOptions = nested }]);
 
         var frame = new ByteWriter();
         SharedFrame.Write("a"u8, "b"u8, timeToLive: 1, detail: null, startsBatch: true, frame);

@@ -150,6 +150,7 @@ public sealed class QueuedLoadTests
             ScriptedLoader.TextOf(await read).ShouldBe("nut");
             origin.Requests.ShouldBe(isBrief ? 1 : 2);
 
-            Task DelayAsync(PeerRequest request) => origin.PassAsync(request.Operation is PeerOperation.Load ? stall : 0);
+            Task DelayAsync(PeerRequest request) =>
+                origin.PassAsync(request.Operation is PeerOperation.Load ? stall : 0);
         });
 }

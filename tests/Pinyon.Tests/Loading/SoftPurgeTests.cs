@@ -5,6 +5,8 @@ namespace Pinyon.Tests.Loading;
 /// <summary>A purged value is a miss until a load that began after the purge has failed or timed out.</summary>
 public sealed class SoftPurgeTests
 {
+    private const int Limit = 4;
+
     private string? _value = "old";
     private int _latency = 10;
     private int _loads;
@@ -74,6 +76,36 @@ public sealed class SoftPurgeTests
             (cluster.Time.GetElapsedTime(start), _loads).ShouldBe((TimeSpan.Zero, 2));
         });
 
+    [Theory]
+    [MemberData(nameof(LoaderPlaces))]
+    public void A_load_that_gets_no_permit_has_not_failed(bool inClient) => Run(inClient, async (cluster, group) =>
+    {
+        (_value, _latency) = ("new", 9_000);
+        Task<CacheEntry?>[] others = [.. GroupCluster.CreateKeys(100)
+            .Where(key => group.GetOwner(key) == group.GetOwner("pine"))
+            .Take(Limit)
+            .Select(key => group.GetAsync(key).AsTask())];
+        await group.SoftPurgeAsync("pine");
+
+        (await ReadAsync(group)).ShouldBe("Busy");
+        await Task.WhenAll(others);
+
+        (await ReadAsync(group)).ShouldBe("new");
+    });
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void More_keys_than_are_tracked_as_failing_keep_their_fallbacks() => Run(inClient: false, async (_, group) =>
+    {
+        CacheKey[] keys = GroupCluster.CreateKeys(9_000);
+        _latency = 0;
+        await group.GetManyAsync(keys);
+        _value = null;
+        foreach (CacheKey key in keys) await group.SoftPurgeAsync(key);
+
+        (await group.GetManyAsync(keys)).Count(each => each.Error is not null).ShouldBe(0);
+    });
+
     private static async Task<string> ReadAsync(CacheGroup group)
     {
         try
@@ -99,6 +131,7 @@ public sealed class SoftPurgeTests
 
         void AddGroup(PinyonBuilder pinyon) => pinyon.AddGroup("loaded", group =>
         {
+            group.MaxConcurrentLoads = Limit;
             group.StaleIfError = TimeSpan.FromHours(1);
             group.Loader = async (_, _, _) =>
             {

@@ -15,10 +15,10 @@ internal sealed partial class AbortedResponseReporter
     private readonly ILogger _logger;
     private long _count;
 
-    public AbortedResponseReporter(PinyonNode node, IMeterFactory meters, ILogger<AbortedResponseReporter> logger)
+    public AbortedResponseReporter(string nodeName, IMeterFactory meters, ILogger<AbortedResponseReporter> logger)
     {
         _logger = logger;
-        KeyValuePair<string, object?> nodeTag = new("pinyon.node", node.Self.Name);
+        KeyValuePair<string, object?> nodeTag = new("pinyon.node", nodeName);
         meters.Create(NodeApi.MeterName).CreateObservableCounter(
             "pinyon.responses.aborted",
             () => new Measurement<long>(Interlocked.Read(ref _count), nodeTag),

@@ -24,6 +24,9 @@ internal sealed class Flight(CacheKey key, ulong version)
     /// <summary>The <see cref="LoadResult.Validator"/> of the entry that this load replaces, or null.</summary>
     public string? Validator { get; init; }
 
+    /// <summary>The number of loaders of the group in the chain of reads that has started this load.</summary>
+    public ushort Depth { get; init; }
+
     public bool IsCompleted => _outcome.Task.IsCompleted;
 
     /// <summary>

@@ -19,6 +19,12 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
     /// <inheritdoc cref="PeerReadOptions.Nesting"/>
     public LoadNesting Nesting { get; init; }
 
+    /// <inheritdoc cref="PeerHeader.LoadDepth"/>
+    public ushort Depth { get; init; }
+
+    /// <summary>Whether the caller is a loader that must ask again with its own permit.</summary>
+    public bool NeedsLoan => Nesting is LoadNesting.NeedsFreePermit && Outcome is BusyLoad;
+
     /// <summary>The monotonic time until which the caller's load may wait for a permit.</summary>
     public TimeSpan QueueDeadline { get; set; }
 

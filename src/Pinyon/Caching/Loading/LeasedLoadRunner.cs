@@ -20,7 +20,7 @@ internal sealed class LeasedLoadRunner(
     // The loads without a lease. Nobody joins a load of an earlier outage, which may precede an acknowledged write.
     private readonly ConcurrentDictionary<(CacheKey Key, long Outage), Task<LoadOutcome>> _disconnectedLoads = new();
 
-    // The next or current load of each key on this node. A loader that waits for the key's lease lends its permit to it.
+    // The next or current load of each key on this node. It gets the permit of a loader that waits for the key.
     private readonly ConcurrentDictionary<CacheKey, Flight> _flights = new();
 
     private TimeSpan LoadTimeout => router.LocalGroup.Options.LoadTimeout;
@@ -37,7 +37,7 @@ internal sealed class LeasedLoadRunner(
     {
         Deadline deadline = lease.ReadThrough!.Deadline;
         var loadDeadline = new TaskCompletionSource<Deadline>();
-        var own = new Flight(lease.Key, version: 0);
+        var own = new Flight(lease.Key, version: 0) { Depth = lease.ReadThrough.LoadDepth };
         PermitLender? lender = lease.ReadThrough.Lender;
         Task<ItemOutcome?> load = WaitOrLoadAsync(lease, StartLoadAsync, cancellationToken);
         if (lender is not null) node.Tasks.Observe(LendAsync(lender, own, load));
@@ -82,7 +82,7 @@ internal sealed class LeasedLoadRunner(
     private async Task LendAsync(PermitLender lender, Flight own, Task until)
     {
         await lender.LendAsync(Borrow, until);
-        if (own.Call is null) _flights.TryRemove(new(own.Key, own));
+        _flights.TryRemove(new(own.Key, own));
 
         void Borrow()
         {
@@ -163,7 +163,9 @@ internal sealed class LeasedLoadRunner(
             lease, load, onSuperseded: null, CancellationToken.None);
         if (!result.SupersedesEntry)
         {
-            await leases.FailAsync(lease);
+            // A load without a permit has not asked the origin, so it must not bring a purged value back.
+            if (result.Status is LoadStatus.Busy) await leases.AbandonAsync(lease);
+            else await leases.FailAsync(lease);
             return LoadOutcome.FromFailure(result);
         }
 

@@ -35,7 +35,7 @@ internal sealed class LeasedLoader(
     private int KeysPerCall => Group.Options.BatchLoader is null ? 1 : MaxConcurrentKeys;
 
     /// <summary>Loads the items that their owners could not load, and replaces the outcomes of missing items.</summary>
-    public Task LoadMissingAsync(RoutedRequest call, CancellationToken cancellationToken)
+    public async Task LoadMissingAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
         IEnumerable<int> indexes = Enumerable.Range(0, call.Items.Length);
         foreach (int[] due in indexes.Where(i => TryReserveRefresh(call, i)).Chunk(KeysPerCall))
@@ -49,8 +49,13 @@ internal sealed class LeasedLoader(
         int[][] chunks = [.. indexes.Where(i => IsMissing(call.Outcomes[i])).Chunk(KeysPerCall)];
         int started = -1;
         int concurrentChunks = Math.Min(MaxConcurrentKeys / KeysPerCall, Group.Options.MaxConcurrentLoads);
-        return Task.WhenAll(chunks.Take(concurrentChunks).Select(_ => LoadNextChunksAsync(call)));
+        await Task.WhenAll(chunks.Take(concurrentChunks).Select(_ => LoadNextChunksAsync(call)));
+        foreach (int index in chunks.Skip(started + 1).SelectMany(static chunk => chunk))
+        {
+            call.Outcomes[index] = LeasedLoadRunner.ToOutcome(LoadOutcome.TimedOut);
+        }
 
+        // Stops after a chunk without any answer, and leaves the rest to the calls that still get answers.
         async Task LoadNextChunksAsync(RoutedRequest part)
         {
             while (Interlocked.Increment(ref started) is var next && next < chunks.Length)
@@ -58,8 +63,8 @@ internal sealed class LeasedLoader(
                 await LoadAsync(part, chunks[next], cancellationToken);
 
                 // A batch may take any time while the origin answers. The copy shares the outcomes.
-                bool isAnswered = !Array.TrueForAll(chunks[next], index => HasTimedOut(call.Outcomes[index]));
-                if (isAnswered) part = call with { Deadline = router.CreateDeadline() };
+                if (Array.TrueForAll(chunks[next], index => HasTimedOut(call.Outcomes[index]))) return;
+                part = call with { Deadline = router.CreateDeadline() };
             }
         }
     }
@@ -87,10 +92,10 @@ internal sealed class LeasedLoader(
                 .ToDictionary(each => each.First, each => _runner.LoadAsync(each.Second, cancellationToken));
 
             // 2. Take the stale values of the keys whose loads fail or are overdue.
-            await UseStaleValuesAsync(call, loads, cancellationToken);
+            bool hasOverdueLoads = await UseStaleValuesAsync(call, loads, cancellationToken);
 
             // 3. Wait for the remaining loads. A purged value is served only after its load has failed.
-            if (!loads.Values.All(static load => load.IsCompleted))
+            if (hasOverdueLoads)
             {
                 await Task.WhenAll(loads.Values);
                 await UseStaleValuesAsync(call, loads, cancellationToken);
@@ -113,15 +118,16 @@ internal sealed class LeasedLoader(
     }
 
     // Answers the items whose owners serve a stale value instead of a load's result, and removes them from the loads.
-    private async Task UseStaleValuesAsync(
+    // Returns whether the load of an expired value was still running.
+    private async Task<bool> UseStaleValuesAsync(
         RoutedRequest call, Dictionary<int, Task<ItemOutcome?>> loads, CancellationToken cancellationToken)
     {
         int[] stale = [.. loads.Keys.Where(index => call.Outcomes[index].Result.CacheStatus.IsStale)];
-        if (stale.Length == 0) return;
+        if (stale.Length == 0) return false;
 
         TimeSpan timeout = Group.Origin.GetStaleTimeout(call.Deadline.Remaining);
         Task reloads = Task.WhenAll(stale.Select(index => loads[index]));
-        await reloads.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken);
+        bool haveEnded = await reloads.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken);
 
         List<int> failed = [];
         List<PeerItem> items = [];
@@ -132,7 +138,7 @@ internal sealed class LeasedLoader(
             if (failure is null) continue;
 
             PeerReadOptions options = call.Items[index].ReadOptions ?? new();
-            options = options with { IsLoadOverdue = failure is CacheFailure.TimedOut };
+            options = options with { IsLoadOverdue = failure is CacheFailure.TimedOut or CacheFailure.Busy };
             failed.Add(index);
             items.Add(call.Items[index] with { ReadOptions = options });
         }
@@ -146,6 +152,8 @@ internal sealed class LeasedLoader(
             call.Outcomes[index] = new ItemOutcome(read.Result with { CacheStatus = status });
             loads.Remove(index);
         }
+
+        return !haveEnded;
     }
 
     // The read has its own deadline, because the wait for another key of the batch may have used up the caller's.

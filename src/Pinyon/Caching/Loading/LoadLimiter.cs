@@ -18,7 +18,7 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     //
     // The distinction between the two kinds of queue is from Nichols and Jacobson, "Controlling Queue Delay" (2012).
 
-    /// <summary>The most loads that run with borrowed permits, which ends a loader's endless recursion.</summary>
+    /// <summary>The most loads that run with borrowed permits, each of which can block a thread.</summary>
     public const int MaxBorrowedPermits = 4_096;
 
     /// <summary>The factor by which a load may exceed the 90th percentile and still finish in time.</summary>

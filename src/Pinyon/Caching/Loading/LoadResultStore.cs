@@ -39,12 +39,15 @@ internal sealed class LoadResultStore(
     /// Returns the value to serve when a load fails or times out, including an expired value within its stale-if-error
     /// period. Returns null if there is none.
     /// </summary>
-    public FoundLoad? LookupStale(in CacheKey key)
+    /// <param name="key">The key.</param>
+    /// <param name="failedVersion">The version of the load if it has just failed, or else 0.</param>
+    public FoundLoad? LookupStale(in CacheKey key, ulong failedVersion = 0)
     {
         var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
         reader.Read(key, ref buffer, out EntryHeader entry);
         if (entry.State is EntryState.Found) return ToOutcome(key, entry, buffer);
-        if (!reader.IsFallback(key.Hash, entry)) return null;
+        bool hasFailedSince = entry.CacheStatus.IsStale && failedVersion > entry.Version;
+        if (!hasFailedSince && !reader.IsFallback(key.Hash, entry)) return null;
         CacheStatus status = entry.CacheStatus with { Kind = CacheStatusKind.StaleAfterLoad };
         return ToOutcome(key, entry, buffer) is { } stale ? stale with { CacheStatus = status } : null;
     }
@@ -107,7 +110,8 @@ internal sealed class LoadResultStore(
     /// <returns>The outcome for the waiting callers.</returns>
     public LoadOutcome StoreResult(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
-        if (!result.SupersedesEntry) return LookupStale(key) ?? LoadOutcome.FromFailure(result);
+        ulong failedVersion = result.Status is LoadStatus.Busy ? 0 : version;
+        if (!result.SupersedesEntry) return LookupStale(key, failedVersion) ?? LoadOutcome.FromFailure(result);
 
         var entry = new LoadedEntry(result, times);
         if (shouldStore && entry.IsStorable) entry.IsStorable = TryWrite(key, version, entry, result.Validator);

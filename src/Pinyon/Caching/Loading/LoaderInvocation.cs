@@ -69,7 +69,7 @@ internal sealed class LoaderInvocation
         _onCompleted = onCompleted;
         _permit = new LoadPermitRequest { Deadline = deadline, OnGranted = Run, OnRejected = Reject };
         _purpose = purpose;
-        _lender = new PermitLender(limiter);
+        _lender = new PermitLender(limiter, 1 + flights.Max(static flight => flight.Depth));
         _awaitedFlights = flights.Count;
         Flights = flights;
         foreach (Flight flight in Flights) flight.Call = this;

@@ -90,12 +90,12 @@ internal sealed class LoaderInvoker(
         CancellationToken cancellationToken)
     {
         using Activity? ownTrace = LoaderContext.Enter(trace);
-        lender.Enter();
         LoadResult[] results;
         try
         {
             // Do not call the loader if the load was cancelled while it was waiting for a thread.
             cancellationToken.ThrowIfCancellationRequested();
+            lender.Enter();
             if (log.IsEnabled)
             {
                 foreach (Flight flight in flights) log.LogLoad(options.Name, flight.Key.Bytes.Span);

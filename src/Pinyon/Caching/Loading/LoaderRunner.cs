@@ -38,7 +38,7 @@ internal sealed class LoaderRunner(GroupOptions options, LoaderInvoker loader, M
 
         // Add the call before starting it, because it can complete synchronously and then removes itself.
         _invocations[invocation] = true;
-        invocation.Start();
+        if (!IsStopped) invocation.Start();
         if (IsStopped) invocation.Abort();
         return invocation;
 

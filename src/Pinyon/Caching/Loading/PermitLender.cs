@@ -8,14 +8,20 @@ namespace Pinyon.Loading;
 /// would admit further loaders, each of which holds a thread or a connection while it waits.
 /// </remarks>
 /// <param name="limiter">The limiter that has granted the permit.</param>
-internal sealed class PermitLender(LoadLimiter limiter)
+/// <param name="depth">The number of loaders in the chain of reads that ends with this one.</param>
+internal sealed class PermitLender(LoadLimiter limiter, int depth)
 {
+    /// <summary>The length of the longest chain of loaders, which ends an endless recursion.</summary>
+    public const int MaxDepth = 256;
+
     private static readonly AsyncLocal<PermitLender?> Current = new();
 
     private readonly OrderedLock _lock = new();
     private readonly LoadLimiter _limiter = limiter;
     private Task _allReturned = Task.CompletedTask;
     private volatile bool _hasEnded;
+
+    public ushort Depth => (ushort)depth;
 
     /// <summary>Whether the loader has ended, so that the work that it has left running has no permit.</summary>
     public bool HasEnded => _hasEnded;
@@ -25,7 +31,10 @@ internal sealed class PermitLender(LoadLimiter limiter)
         Current.Value is { HasEnded: false } lender && lender._limiter == limiter ? lender : null;
 
     /// <summary>Marks the calling async method, and all work that it starts, as a part of this loader.</summary>
-    public void Enter() => Current.Value = this;
+    /// <exception cref="InvalidOperationException">The chain of loaders is too long.</exception>
+    public void Enter() => Current.Value = depth <= MaxDepth
+        ? this
+        : throw new InvalidOperationException($"More than {MaxDepth} loaders wait for each other in a chain of reads.");
 
     public void End() => _hasEnded = true;
 

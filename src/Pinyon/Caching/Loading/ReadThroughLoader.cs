@@ -120,7 +120,7 @@ internal sealed class ReadThroughLoader(
                 return;
             }
 
-            flight = CreateFlight(key);
+            flight = CreateFlight(key, depth: 0);
             flights.AddLocked(flight);
         }
 
@@ -132,7 +132,10 @@ internal sealed class ReadThroughLoader(
     /// counts against the limit on concurrent loads.
     /// </summary>
     /// <param name="flights">The loads, which no other caller can join. Several require a batch loader.</param>
-    /// <param name="timeout">The caller's request timeout, which limits the wait for a permit.</param>
+    /// <param name="timeout">
+    /// The caller's request timeout. It limits the wait for a permit, unless the load timeout is explicit or the read
+    /// is nested.
+    /// </param>
     /// <param name="purpose">The reason for the call.</param>
     /// <param name="cancellationToken">Cancels the wait. The call continues if it has started.</param>
     public async Task<LoadResult[]> InvokeAsync(
@@ -178,8 +181,11 @@ internal sealed class ReadThroughLoader(
     public ValueTask DisposeAsync() => _runner.DisposeAsync();
 
     // Returns how long a load may wait for a permit, if its request has the given timeout.
-    private TimeSpan GetQueueTimeout(TimeSpan timeout) =>
-        options.ExplicitLoadTimeout > timeout && Limiter.QueueLength < MaxLongQueueLength ? options.LoadTimeout : timeout;
+    private TimeSpan GetQueueTimeout(TimeSpan timeout)
+    {
+        bool mayWaitLonger = options.ExplicitLoadTimeout > timeout && Limiter.QueueLength < MaxLongQueueLength;
+        return mayWaitLonger ? options.LoadTimeout : timeout;
+    }
 
     // Loads a batch with no more keys at a time than there are permits. The batch thus cannot fill the queue, which
     // would reject its own last keys and the keys of other callers.
@@ -224,8 +230,9 @@ internal sealed class ReadThroughLoader(
             (resumed ??= []).Add(earlier.Flight!);
         }
 
-        counters.Loads.Add(waiters.Count(static waiter => !waiter.IsResuming));
+        int resuming = waiters.Count(static waiter => waiter.IsResuming);
         Task resolved = ResolveAsync(waiters, wait);
+        counters.Loads.Add(Math.Max(0, waiters.Count(static waiter => !waiter.NeedsLoan) - resuming));
 
         // The suspended waiters have kept their loads in the queue until now.
         resumed?.ForEach(RemoveWaiter);
@@ -309,7 +316,7 @@ internal sealed class ReadThroughLoader(
             }
 
             // Writes find only one flight per key, so a further flight must not store its result.
-            Flight flight = CreateFlight(key);
+            Flight flight = CreateFlight(key, waiter.Depth);
             if (running is null) flights.AddLocked(flight);
             else flight.IsDetached = true;
             waiter.Start(flight);
@@ -321,8 +328,8 @@ internal sealed class ReadThroughLoader(
     private bool CanStart(List<Flight> started) => Limiter.HasFreePermit || started.Count > 0;
 
     // The flight gets a copy of the key, because it can outlive the request and must not retain the request's buffer.
-    private Flight CreateFlight(in CacheKey key) =>
-        new(key.Copy(), entries.NextVersion()) { Validator = entries.GetValidator(key) };
+    private Flight CreateFlight(in CacheKey key, ushort depth) =>
+        new(key.Copy(), entries.NextVersion()) { Validator = entries.GetValidator(key), Depth = depth };
 
     // Calls the loader once. Several flights require a batch loader.
     private void Start(List<Flight> started, LoadPurpose purpose, TimeSpan? deadline)
@@ -441,8 +448,9 @@ internal sealed class ReadThroughLoader(
                 }
             }
 
-            // A load that may not be queued beyond this request gets the whole wait.
             await CompletesByAsync(wait.AnswerAt);
+
+            // A queued load that would be dropped at the end of this request gets all of its time.
             if (!IsSuspensible()) await CompletesByAsync(wait.Deadline);
             if (!flight.IsCompleted)
             {

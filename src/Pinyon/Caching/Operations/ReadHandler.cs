@@ -167,6 +167,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
         FlightWaiter CreateWaiter(PeerItem item) => new(item.Key, item.ReadOptions is { IsPrivate: true }, isServed)
         {
+            Depth = request.Header.LoadDepth,
             Nesting = item.ReadOptions?.Nesting ?? LoadNesting.None,
             PresentedTicket = item.ReadOptions?.LoadTicket ?? 0,
         };

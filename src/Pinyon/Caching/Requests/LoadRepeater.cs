@@ -16,11 +16,11 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
     //   caller   load ─────────── load, ticket 7 ────────── load, ticket 8 ── the value
     //   owner    starts the load  ↑ running: ticket 7       ↑ running: ticket 8
     //
-    // The ticket lets the owner continue the earlier wait (see SuspendedWaiterTable). A new owner ignores it. The caller
-    // also asks again if it gets no answer in time.
+    // The ticket lets the owner continue the earlier wait (see SuspendedWaiterTable). A new owner ignores it. The
+    // caller also asks again if it gets no answer in time.
     //
     // A loader's read of its own group is never queued. If the owner has no free permit, the read is repeated with the
-    // loader's permit (see PermitLender). Of several such keys, one gets the permit, and the others try again beside it.
+    // loader's permit (see PermitLender). Of several such keys, one gets the permit, and the others try again.
 
     /// <summary>The most keys that try again for a free permit in one attempt.</summary>
     private const int MaxKeysPerLoan = 256;
@@ -37,7 +37,8 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
         call.Lender = lender;
         foreach (ref PeerItem item in call.Items.AsSpan())
         {
-            item = item with { ReadOptions = (item.ReadOptions ?? new()) with { Nesting = LoadNesting.NeedsFreePermit } };
+            PeerReadOptions options = item.ReadOptions ?? new();
+            item = item with { ReadOptions = options with { Nesting = LoadNesting.NeedsFreePermit } };
         }
     }
 
@@ -59,13 +60,21 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
         {
             LoadNesting nesting = index == denied[0] ? LoadNesting.LendsPermit : LoadNesting.NeedsFreePermit;
             if (lender.HasEnded) nesting = LoadNesting.None;
-            builder.Add(Repeat(index, call.Items[index].ReadOptions! with { Nesting = nesting, LoadTicket = 0 }), index);
+            PeerReadOptions options = call.Items[index].ReadOptions! with { Nesting = nesting, LoadTicket = 0 };
+            builder.Add(Repeat(index, options), index);
         }
 
         return builder.Build();
     }
 
-    public void Dispose() => _loan?.Dispose();
+    /// <summary>Frees the loader's permit for its other reads, or for a load on this node.</summary>
+    public void ReturnLoan()
+    {
+        _loan?.Dispose();
+        _loan = null;
+    }
+
+    public void Dispose() => ReturnLoan();
 
     private static bool IsAnswered(ItemOutcome outcome) =>
         outcome is { Error: null, Result.Status: PeerStatus.Found or PeerStatus.NotFound or PeerStatus.LoadFailed };

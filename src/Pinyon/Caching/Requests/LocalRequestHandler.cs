@@ -43,6 +43,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
         return new PeerHeader(call.View.RingChecksum, node.Clock.Now, target.IsRedirected, NotAfter: ulong.MaxValue)
         {
             FallbackRank = target.Rank,
+            LoadDepth = call.LoadDepth,
             WaitMilliseconds = (long)wait.TotalMilliseconds,
         };
     }

@@ -136,6 +136,7 @@ internal sealed class PeerRequestSender(
         var header = new PeerHeader(call.View.RingChecksum, now, target.IsRedirected, notAfter, wait)
         {
             FallbackRank = target.Rank,
+            LoadDepth = call.LoadDepth,
             IsSharedFrame = frame is not null,
         };
 
@@ -166,7 +167,7 @@ internal sealed class PeerRequestSender(
                 indexes, reply, nearCache?.ProcessReply(sent.NearCacheRequest, link, sent.Request, reply));
         }
 
-        if (call.Operation.IsRead()) CountReads(reply);
+        if (call.Operation.IsRead()) CountReads(reply, sent.Request);
         return call.RecordReply(indexes, reply, target, mayRetry: sent.Attempts < PeerRequest.MaxDeadlineRejections);
     }
 
@@ -232,7 +233,7 @@ internal sealed class PeerRequestSender(
         }
     }
 
-    private void CountReads(PeerReply reply)
+    private void CountReads(PeerReply reply, PeerRequest request)
     {
         int answered = 0;
         for (int i = 0; i < reply.Results.Length; i++)
@@ -241,6 +242,8 @@ internal sealed class PeerRequestSender(
             {
                 case PeerStatus.Found or PeerStatus.NotFound or PeerStatus.Unchanged:
                     answered++;
+                    break;
+                case PeerStatus.Busy when request.Items[i].ReadOptions is { Nesting: LoadNesting.NeedsFreePermit }:
                     break;
                 case PeerStatus.LoadFailed or PeerStatus.Busy or PeerStatus.TimedOut:
                     counters.PeerErrors.Add(1);

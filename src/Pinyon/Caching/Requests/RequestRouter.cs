@@ -187,6 +187,7 @@ internal sealed class RequestRouter
 
             // A client may have lost its last server meanwhile, or a member most of its cluster.
             bool isReadRefused = !StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
+            if (isReadRefused) repeater?.ReturnLoan();
             if (isReadRefused && await Admission.TryRefuseAsync(call, cancellationToken)) return;
 
             // 3b. Resend the items that are still waiting for a load.
@@ -195,7 +196,7 @@ internal sealed class RequestRouter
             await DeliverAsync(call, repeated, redirects: 0, cancellationToken);
         }
 
-        repeater?.Dispose();
+        repeater?.ReturnLoan();
 
         // 3c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
         // error, because that attempt may have been applied. But never hide that the last attempt may have been.

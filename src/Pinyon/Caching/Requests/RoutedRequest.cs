@@ -101,6 +101,9 @@ internal sealed record RoutedRequest(
     /// <summary>The loader of the same group that waits for this load, or null.</summary>
     public PermitLender? Lender { get; set; }
 
+    /// <inheritdoc cref="PeerHeader.LoadDepth"/>
+    public ushort LoadDepth => Lender?.Depth ?? 0;
+
     /// <summary>Whether no item depends on the key's current entry, so that a write can be retried.</summary>
     public bool IsUnconditional
     {

@@ -28,6 +28,11 @@ internal readonly record struct PeerHeader(
     public int FallbackRank { get; init; }
 
     /// <summary>
+    /// The number of loaders of the group that wait for this request, each for the next one. Protocol 4 ignores it.
+    /// </summary>
+    public ushort LoadDepth { get; init; }
+
+    /// <summary>
     /// The name of the member that sent the request. Empty if the receiver does not need the name.
     /// </summary>
     public string Sender { get; init; } = "";

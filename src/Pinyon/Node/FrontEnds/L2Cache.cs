@@ -111,8 +111,8 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     /// <exception cref="CacheException">The load has failed, has timed out, or has got no permit.</exception>
     public async ValueTask<LoadResult> LoadUnsharedAsync(CacheKey key, CancellationToken cancellationToken)
     {
-        var flight = new Flight(key, version: 0);
         PermitLender? lender = router.FindLender(PeerOperation.Load);
+        var flight = new Flight(key, version: 0) { Depth = lender?.Depth ?? 0 };
         LoadPurpose purpose = lender is null ? LoadPurpose.Read : LoadPurpose.NestedRead;
         Task<LoadResult[]> load = router.LocalGroup.Loader!.InvokeAsync(
             [flight], router.CreateDeadline().Remaining, purpose, cancellationToken);
