@@ -10,6 +10,7 @@ public sealed class NestedLoadTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Tier", "integration")]
     public void An_endless_recursion_ends_even_if_it_outlasts_its_first_load(bool inClient) => Run(
         inClient,
         async (cluster, group, key) =>
