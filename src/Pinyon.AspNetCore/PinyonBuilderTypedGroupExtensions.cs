@@ -28,8 +28,8 @@ public static class PinyonBuilderTypedGroupExtensions
     /// </param>
     /// <param name="configure">Modifies the group's options.</param>
     /// <param name="entryOptions">
-    /// Returns the lifetime and the tags of a result of the loader, even of null. The lifetime is also the default for
-    /// a written object.
+    /// Returns the lifetime and the tags of a result of the loader, even of null. They are also the defaults for a
+    /// written object.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     /// <example>
@@ -184,7 +184,7 @@ public static class PinyonBuilderTypedGroupExtensions
     /// </param>
     /// <param name="configure">Modifies the group's options.</param>
     /// <param name="entryOptions">
-    /// Returns the lifetime and the tags of a value in the loader's dictionary. The lifetime is also the default for a
+    /// Returns the lifetime and the tags of a value in the loader's dictionary. They are also the defaults for a
     /// written object.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>

@@ -67,6 +67,29 @@ public sealed class TypedWriteTests
         (await Brands(shop).GetAsync(1))!.Slug.ShouldBe("written");
     }
 
+    [Theory]
+    [InlineData("default", "s1")]
+    [InlineData("group", "s1")]
+    [InlineData("entry options", "s1")]
+    [InlineData("call", "written")]
+    public async Task Only_its_own_lifetime_lets_a_written_record_outlive_the_bound(string source, string expected)
+    {
+        await using Shop shop = await StartAsync(instances: 1, pinyon => pinyon.AddGroup(
+            "slugs",
+            (int id, ShopContext db, CancellationToken token) =>
+                db.Brands.Where(each => each.Id == id).Select(each => new BrandSlug(each.Slug)).SingleAsync(token),
+            group => group.TimeToLive = source is "group" ? Timeout.InfiniteTimeSpan : null,
+            (_, _) => new() { TimeToLive = source is "entry options" ? TimeSpan.FromDays(1) : null }));
+        var slugs = shop.Get<ITypedGroup<int, BrandSlug>>();
+        await slugs.SetAsync(1, new("written"), new() { TimeToLive = source is "call" ? TimeSpan.FromDays(1) : null });
+        _clock.Advance(TimeSpan.FromSeconds(14));
+        (await slugs.GetAsync(1))!.Text.ShouldBe("written");
+
+        _clock.Advance(TimeSpan.FromSeconds(1));
+
+        (await slugs.GetAsync(1))!.Text.ShouldBe(expected);
+    }
+
     private static ITypedGroup<int, Brand> Brands(Shop shop, int instance = 0) =>
         shop.Get<ITypedGroup<int, Brand>>(instance);
 
@@ -82,4 +105,6 @@ public sealed class TypedWriteTests
         await shop.WaitForSlotsAsync();
         return shop;
     }
+
+    private sealed record BrandSlug(string? Text);
 }

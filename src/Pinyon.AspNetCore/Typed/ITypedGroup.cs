@@ -37,8 +37,9 @@ public interface ITypedGroup<TKey, TValue>
 
     /// <inheritdoc cref="ICacheGroup.SetAsync"/>
     /// <remarks>
-    /// In a group with a loader, the object lives as long as a loaded one by default. With
-    /// <c>AddEntityFrameworkCore</c>, an object that contains an entity lives there for at most five seconds, and a
+    /// In a group with a loader, the object has the lifetime and the tags of a loaded one by default, and the key is
+    /// removed if such an object would not be cached. With <c>AddEntityFrameworkCore</c>, the default lifetime is at
+    /// most <c>MaxStaleness</c>. An object that contains an entity then always lives for at most five seconds, and a
     /// commit to the entity's table removes it.
     /// </remarks>
     ValueTask SetAsync(

@@ -1,4 +1,5 @@
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Typed;
@@ -49,9 +50,12 @@ internal class TypedGroup<TKey, TValue>(
     {
         CallerContext.LeaveInAsyncMethod();
         if (TagList.Validate([tag]) is { } error) throw new ArgumentException(error, nameof(tag));
+        cancellationToken.ThrowIfCancellationRequested();
 
-        // The replay of a failed removal can remove later writes, which only a loader can restore.
-        if (group.Api.Options.HasLoader) await new TagRemover([group], pages: []).RemoveAsync([tag], cancellationToken);
+        // A removal that awaits its replay can fail the reads of other keys, which only a tracked group expects. The
+        // replay can also remove later writes, which only a loader can restore.
+        bool isReplayed = group.Api.Options.HasLoader && LoadedValueRead.IsTracked(group.Api.Options);
+        if (isReplayed) await new TagRemover([group], pages: []).RemoveAsync([tag], cancellationToken);
         else await group.RemoveByTagAsync(tag, cancellationToken);
     }
 

@@ -1,3 +1,6 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Typed;
@@ -84,22 +87,77 @@ public sealed class WrittenLifetimeTests
             (await texts.Untyped.GetAsync("a"))!.Value.TimeToLive.ShouldBeNull();
         });
 
-    [Fact]
-    public void A_written_object_that_its_entry_options_exclude_is_not_kept() => VirtualCluster.Run(
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_write_that_its_entry_options_exclude_removes_the_key(bool isBatch) => VirtualCluster.Run(
         nodes: 1,
-        pinyon => pinyon.AddGroup<int, string>("texts", LoadAsync, null, (_, _) => TypedEntryOptions.DoNotCache),
+        pinyon => pinyon.AddGroup<int, string>(
+            "texts",
+            (_, _) => throw new IOException("The origin is down."),
+            group => group.StaleIfError = TimeSpan.FromHours(1),
+            (_, text) => text is "secret" ? TypedEntryOptions.DoNotCache : default),
         async cluster =>
         {
-            await Texts(cluster.Nodes[0]).SetAsync(1, Written);
-            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(1));
+            ITypedGroup<int, string> texts = Texts(cluster.Nodes[0]);
+            await texts.SetManyAsync([new(1, Written), new(2, Written)]);
 
-            (await Texts(cluster.Nodes[0]).GetAsync(1)).ShouldBe(Loaded);
+            if (isBatch)
+            {
+                (await texts.SetManyAsync([new(1, "secret"), new(2, Written), new(3, "secret")]))
+                    .Select(each => $"{each.Key}{each.Error}").ShouldBe(["1", "2", "3"]);
+            }
+            else
+            {
+                await texts.SetAsync(1, "secret");
+            }
+
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+            await Assert.ThrowsAsync<CacheException>(async () => await texts.GetAsync(1));
+            (await texts.GetAsync(2)).ShouldBe(Written);
         });
 
     [Fact]
-    public void A_failed_removal_of_a_tag_is_repeated() => VirtualCluster.Run(
+    public void A_written_object_has_the_tags_of_its_entry_options_by_default() => VirtualCluster.Run(
         nodes: 1,
-        pinyon => pinyon.AddGroup<int, string>("texts", LoadAsync),
+        pinyon => pinyon.AddGroup<int, string>("texts", LoadAsync, null, (_, _) => new() { Tags = ["all"] }),
+        async cluster =>
+        {
+            ITypedGroup<int, string> texts = Texts(cluster.Nodes[0]);
+            await texts.SetAsync(1, Written);
+            await texts.SetManyAsync([new(2, Written)], new() { TimeToLive = TimeSpan.FromDays(1) });
+            await texts.SetAsync(3, Written, new() { Tags = ["own"] });
+
+            await texts.RemoveByTagAsync("all");
+
+            (await texts.GetManyAsync([1, 2, 3])).Select(each => each.Value).ShouldBe([Loaded, Loaded, Written]);
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_removal_of_a_tag_that_is_already_canceled_does_nothing(bool isTracked) => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => AddTexts(pinyon, isTracked),
+        async cluster =>
+        {
+            ITypedGroup<int, string> texts = Texts(cluster.Nodes[0]);
+            await texts.SetAsync(1, Written, new() { Tags = ["old"] });
+
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(
+                async () => await texts.RemoveByTagAsync("old", new CancellationToken(canceled: true)));
+
+            (await texts.GetAsync(2)).ShouldBe(Loaded);
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+            (await texts.GetAsync(1)).ShouldBe(Written);
+        });
+
+    [Theory]
+    [InlineData(false, Written)]
+    [InlineData(true, Loaded)]
+    public void Only_a_tracked_group_repeats_a_failed_removal(bool isTracked, string expected) => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => AddTexts(pinyon, isTracked),
         async cluster =>
         {
             VirtualNode client = await cluster.AddClientAsync();
@@ -114,8 +172,14 @@ public sealed class WrittenLifetimeTests
             await cluster.HealAsync();
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
 
-            (await texts.GetAsync(1), await texts.GetAsync(2)).ShouldBe((Loaded, Written));
+            (await texts.GetAsync(1), await texts.GetAsync(2)).ShouldBe((expected, Written));
         });
+
+    private static void AddTexts(PinyonBuilder pinyon, bool isTracked)
+    {
+        pinyon.AddGroup<int, string>("texts", LoadAsync);
+        if (isTracked) pinyon.Services.AddSingleton<IPostConfigureOptions<PinyonOptions>, TrackedLoader.Installer>();
+    }
 
     private static Task<string> LoadAsync(int id, CancellationToken cancellationToken) => Task.FromResult(Loaded);
 
