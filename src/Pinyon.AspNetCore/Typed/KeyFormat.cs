@@ -40,6 +40,9 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
     /// <summary>Looks a key up in an L1 cache. The built-in formats allocate nothing.</summary>
     public virtual L1Entry? Find(L1Cache l1, TKey key) => l1.Find(GetText(key));
 
+    /// <summary>Returns the key of a text that <see cref="Format"/> has returned.</summary>
+    protected TKey ParseFormatted(string text) => parse(text);
+
     private string GetText(TKey key) => key is null ? throw new ArgumentNullException(nameof(key)) : format(key);
 
     private static object CreateBuiltIn(string group) => default(TKey) switch
@@ -86,8 +89,11 @@ internal sealed class CheckedKeyFormat<TKey>(Func<TKey, string> format, Func<str
             nameof(key));
     }
 
-    public override L1Entry? Find(L1Cache l1, TKey key) =>
-        base.Find(l1, key) is { } entry && IsRestored(key, entry.Key) ? entry : null;
+    // The entry's text has passed Format, so an equal key needs no further check.
+    public override L1Entry? Find(L1Cache l1, TKey key) => base.Find(l1, key) is { } entry
+        && (EqualityComparer<TKey>.Default.Equals(key, ParseFormatted(entry.Key)) || IsRestored(key, entry.Key))
+            ? entry
+            : null;
 
     private bool IsRestored(TKey key, string text) => TryParse(text, out TKey? parsed)
         && (EqualityComparer<TKey>.Default.Equals(key, parsed) || !HasValueEquality(parsed, text));

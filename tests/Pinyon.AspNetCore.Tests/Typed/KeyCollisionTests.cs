@@ -52,6 +52,33 @@ public sealed class KeyCollisionTests
         });
 
     [Fact]
+    public void An_L1_hit_formats_its_key_once()
+    {
+        int calls = 0;
+        VirtualCluster.Run(
+            nodes: 1,
+            pinyon => pinyon
+                .AddKeyFormat<Address>(Format, text => Split(text, (a, b) => new Address(a, b)))
+                .AddGroup("plans", (Address key, CancellationToken _) => Task.FromResult(key.Tenant)),
+            async cluster =>
+            {
+                var plans = cluster.Nodes[0].Get<ITypedGroup<Address, string>>();
+                for (int i = 0; i < 3; i++) await plans.GetAsync(Owner);
+                calls = 0;
+
+                (await plans.GetAsync(Owner)).ShouldBe("acme");
+
+                calls.ShouldBe(1);
+            });
+
+        string Format(Address key)
+        {
+            calls++;
+            return $"{key.Tenant}:{key.Path}";
+        }
+    }
+
+    [Fact]
     public void Keys_without_value_equality_still_work()
     {
         var known = new Tenant("acme");
