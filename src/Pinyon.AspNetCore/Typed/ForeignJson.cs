@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Pinyon.AspNetCore.Serialization;
@@ -24,15 +25,17 @@ internal static class ForeignJson
 
         // JSON cannot ignore case for a type with two names that differ only in case.
         if (ComparedType.FindContract(typeof(T), options) is null) options = exact;
-        return new("json", author: null, own.Write, Read) { LazyCopier = new(() => own.Copier) };
+        return new("json", author: null, own.Write, Read) { JsonOptions = options, LazyCopier = new(() => own.Copier) };
 
-        T Read(ReadOnlyMemory<byte> bytes)
-        {
-            T value = JsonSerializer.Deserialize(bytes.Span, options.GetTypeInfo<T>())!;
-            using var document = JsonDocument.Parse(bytes, AnySyntax);
-            Check(document.RootElement, typeof(T), options);
-            return value;
-        }
+        T Read(ReadOnlyMemory<byte> bytes) => JsonSerializer.Deserialize(bytes.Span, options.GetTypeInfo<T>())!;
+    }
+
+    /// <summary>Throws if a value that the codec has read has an object of which no property matches.</summary>
+    public static void Check<T>(ReadOnlyMemory<byte> bytes, ValueCodec<T> codec)
+    {
+        if (codec.JsonOptions is not { } options) return;
+        using var document = JsonDocument.Parse(bytes, AnySyntax);
+        Check(document.RootElement, typeof(T), options);
     }
 
     private static void Check(JsonElement json, Type type, JsonSerializerOptions options)
@@ -48,10 +51,22 @@ internal static class ForeignJson
                 break;
             case (JsonValueKind.Object, JsonTypeInfoKind.Object):
                 // Counting visits every property, so that all nested objects are checked.
-                int matches = json.EnumerateObject().Count(property => IsKnown(property, contract));
-                if (matches > 0 || json.GetPropertyCount() == 0) break;
+                JsonTypeInfo? derived = FindDerived(json, contract);
+                int matches = json.EnumerateObject().Count(property => IsKnown(property, derived ?? contract));
+                int discriminators = derived is null ? 0 : 1;
+                if (matches > 0 || json.GetPropertyCount() == discriminators) break;
                 throw new JsonException($"The stored JSON has an object of which no property is a member of {type}.");
         }
+    }
+
+    private static JsonTypeInfo? FindDerived(JsonElement json, JsonTypeInfo contract)
+    {
+        if (contract.PolymorphismOptions is not { } polymorphism) return null;
+        if (!json.TryGetProperty(polymorphism.TypeDiscriminatorPropertyName, out JsonElement name)) return null;
+        return polymorphism.DerivedTypes
+            .Where(each => Convert.ToString(each.TypeDiscriminator, CultureInfo.InvariantCulture) == name.ToString())
+            .Select(each => ComparedType.FindContract(each.DerivedType, contract.Options))
+            .FirstOrDefault();
     }
 
     private static bool IsKnown(JsonProperty property, JsonTypeInfo contract)

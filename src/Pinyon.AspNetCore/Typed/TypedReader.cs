@@ -169,18 +169,26 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
     private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
     {
-        ValueCodec<TValue> codec = GetCodec(found);
-        TValue value = codec.Read(found.Bytes);
+        TValue value = ReadChecked(found);
         if (GetValidToken(reply) is not { } token)
         {
             read.Nested?.Complete(found, tags: null, value);
             return value;
         }
 
+        ValueCodec<TValue> codec = GetCodec(found);
         L1Value<TValue> held =
             value is null ? default : L1Value<TValue>.OfDeserialized(codec, value, found.Bytes, mayCopy: true);
         PutInL1(read, token, held, found.TimeToLive);
         read.Nested?.Complete(found, token.Tags, value);
+        return value;
+    }
+
+    // The check is no part of the codec, because L1 uses that for each copy.
+    private TValue ReadChecked(in CacheEntry entry)
+    {
+        TValue value = GetCodec(entry).Read(entry.Bytes);
+        if (entry.Flags < TypeIdentifier.MinId) ForeignJson.Check(entry.Bytes, GetCodec(entry));
         return value;
     }
 
@@ -217,7 +225,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
             && await TryUpdateAsync(_group.RemoveAsync(key, version, cancellationToken)))
         {
             if (await _group.GetAsync(key, cancellationToken) is not { } reloaded) return default;
-            if (CheckType(reloaded)) return GetCodec(reloaded).Read(reloaded.Bytes);
+            if (CheckType(reloaded)) return ReadChecked(reloaded);
             unusable = reloaded;
         }
 
@@ -246,7 +254,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
             await TryUpdateAsync(_group.TrySetAsync(key, value, isUnchanged, cancellationToken));
         }
 
-        return GetCodec(entry).Read(entry.Bytes);
+        return ReadChecked(entry);
     }
 
     /// <summary>The read of one key that L1 could not serve.</summary>

@@ -19,10 +19,9 @@ public sealed partial class ForeignJsonTests
             for (int i = 0; i < 3; i++) (await items.GetAsync("k")).ShouldBe(new Item(name, cents));
         });
 
-    // The converter of the member makes each L1 hit deserialize the bytes again.
     [Fact]
     public void Each_copy_of_a_mutable_object_is_read_in_the_same_way() =>
-        Run<Order>("""{"items":[{"name":"pine"}],"day":"Monday"}""", isGenerated: false, async orders =>
+        Run<Order>("""{"items":[{"name":"pine"}]}""", isGenerated: false, async orders =>
         {
             for (int i = 0; i < 3; i++) (await orders.GetAsync("k"))!.Items.ShouldBe([new Item("pine", 0)]);
         });
@@ -56,6 +55,39 @@ public sealed partial class ForeignJsonTests
             (await group.GetAsync("k")).ShouldBe(new Circle(2)));
     }
 
+    [Theory]
+    [InlineData("""{"$type":"circle","error":"quota"}""")]
+    [InlineData("""{"$type":7,"item":{"error":"quota"}}""")]
+    public void The_members_of_a_derived_type_are_checked(string json) =>
+        Run<Shape>(json, isGenerated: false, group =>
+            Assert.ThrowsAsync<JsonException>(async () => await group.GetAsync("k")));
+
+    [Theory]
+    [InlineData("""{"$type":"circle","radius":2}""", 2)]
+    [InlineData("""{"$type":"circle"}""", 0)]
+    public void The_members_of_a_derived_type_match_like_others(string json, int radius) =>
+        Run<Shape>(json, isGenerated: false, async group => (await group.GetAsync("k")).ShouldBe(new Circle(radius)));
+
+    [Fact]
+    public void An_L1_hit_is_not_checked_again()
+    {
+        var order = new Order([.. Enumerable.Repeat(new Item("pine", 1), 100)], []);
+        Run<Order>(JsonSerializer.Serialize(order), isGenerated: false, async orders =>
+        {
+            await orders.SetAsync("own", order);
+
+            (await MeasureHitAsync("k")).ShouldBeLessThan(await MeasureHitAsync("own") + 1000);
+
+            async Task<long> MeasureHitAsync(string key)
+            {
+                for (int i = 0; i < 3; i++) await orders.GetAsync(key);
+                long before = GC.GetAllocatedBytesForCurrentThread();
+                await orders.GetAsync(key);
+                return GC.GetAllocatedBytesForCurrentThread() - before;
+            }
+        });
+    }
+
     [Fact]
     public void Members_that_differ_only_in_case_are_matched_exactly() =>
         Run<Twins>("""{"a":1,"A":2}""", isGenerated: false, async group =>
@@ -78,10 +110,12 @@ public sealed partial class ForeignJsonTests
 
     internal sealed record Item(string? Name, int Cents);
 
-    internal sealed record Order(List<Item> Items, Dictionary<string, Item> ByName)
+    internal sealed record Order(List<Item> Items, Dictionary<string, Item> ByName) : IJsonOnDeserialized
     {
-        [JsonConverter(typeof(JsonStringEnumConverter<DayOfWeek>))]
-        public DayOfWeek Day { get; set; }
+        public void OnDeserialized()
+        {
+            // A type with a callback has no copier, so each L1 hit deserializes its bytes.
+        }
     }
 
     private sealed class Open
@@ -91,7 +125,10 @@ public sealed partial class ForeignJsonTests
     }
 
     [JsonDerivedType(typeof(Circle), "circle")]
+    [JsonDerivedType(typeof(Label), 7)]
     private record Shape;
+
+    private sealed record Label(Item Item) : Shape;
 
     private sealed record Circle(int Radius) : Shape;
 
