@@ -40,8 +40,8 @@ internal sealed class TypeShape
     public string? LoadedMediaType { get; }
 
     /// <summary>
-    /// The content type of a typed group's written entry, or null like <see cref="Text"/>. Readers accept both forms,
-    /// because released versions have stored both.
+    /// The content type of a typed group's written entry, or null like <see cref="Text"/>. Readers treat both forms
+    /// alike. Writers keep both only so that the released format of entries, which other clients see, stays the same.
     /// </summary>
     public string? WrittenMediaType { get; }
 

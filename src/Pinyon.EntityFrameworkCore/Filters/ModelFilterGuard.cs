@@ -17,7 +17,8 @@ internal static class ModelFilterGuard
     private const string Advice = " If this query does not use that filter, pass its context to "
         + "AddEntityFrameworkCore, and do not replace its IQueryTranslationPreprocessorFactory.";
 
-    // The event is requested outside of loads too. Otherwise a pooled context would omit it for the next second.
+    // The event is requested outside of loads too. When EF Core finds that nobody listens, it caches that answer for
+    // one second, so a load that rents the same pooled context within that second would run unguarded.
     private static readonly Lazy<IDisposable> Subscription = new(
         new DiagnosticSubscriber(DbLoggerCategory.Name, RelationalEventId.CommandExecuting.Name!, OnCommand).Subscribe);
 

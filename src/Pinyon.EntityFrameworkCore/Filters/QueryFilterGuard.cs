@@ -1,4 +1,5 @@
 using System.Linq.Expressions;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Query;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
@@ -41,8 +42,17 @@ internal sealed class QueryFilterGuard(
             + $"\"Tenants and query filters\" in the EF Core guide.{advice}");
     }
 
-    public QueryTranslationPreprocessor Create(QueryCompilationContext queryCompilationContext) =>
-        new Preprocessor(inner.Create(queryCompilationContext), dependencies, queryCompilationContext);
+    public QueryTranslationPreprocessor Create(QueryCompilationContext queryCompilationContext)
+    {
+        IModel model = queryCompilationContext.Model;
+        QueryTranslationPreprocessor preprocessor = inner.Create(queryCompilationContext);
+        return model.GetOrAddRuntimeAnnotationValue("Pinyon:HasFilters", HasFilters, model)
+            ? new Preprocessor(preprocessor, dependencies, queryCompilationContext)
+            : preprocessor;
+    }
+
+    private static bool HasFilters(IModel? model) =>
+        model!.GetEntityTypes().SelectMany(static type => type.GetDeclaredQueryFilters()).Any();
 
     private sealed class Preprocessor(
         QueryTranslationPreprocessor inner,
