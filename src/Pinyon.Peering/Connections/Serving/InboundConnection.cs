@@ -110,6 +110,7 @@ internal sealed class InboundConnection : IPeer
     /// <summary>Completes when the large replies that are being sent have arrived or failed. Never fails.</summary>
     public async Task DrainAsync()
     {
+        _responder.BeginDraining();
         await Task.WhenAll(_writer.GetTransfers().Select(static transfer => transfer.Ended));
         if (!_writer.MayHaveDataInFlight()) return;
         await Multiplexer.WhenReadAsync()

@@ -32,6 +32,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
     private readonly FrameWriter _writer = connection.Writer;
     private readonly PeerRequestLimiter _limiter = new(context.MaxWaitingRequestBytes, context.WaitingRequests);
     private readonly ConcurrentDictionary<uint, CancellationTokenSource> _cancellable = [];
+    private readonly TaskCompletionSource _draining = new();
     private CancellationTokenSource? _spareCancellation;
     private long _transferBytes;
 
@@ -108,6 +109,9 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             using (cancellation) cancellation.Cancel();
         });
     }
+
+    /// <summary>Ends the replies that are overdue, and each other one as soon as it becomes overdue.</summary>
+    public void BeginDraining() => _draining.TrySetResult();
 
     private static TimeSpan GetBudgetTimeout(in PeerHeader header) => header.WaitMilliseconds > 0
         ? Deadline.GetQueueTimeout(TimeSpan.FromMilliseconds(Math.Min(header.WaitMilliseconds, int.MaxValue)))
@@ -308,16 +312,23 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         bool isReserved = reply.Reservation != BudgetReservation.None;
         long bytes = TransferOverheadBytes + (isReserved ? 0 : transfer.MemoryBytes + requestBytes);
         AddTransferBytes(bytes);
-        long unsentBytes = transfer.UnsentBytes;
+
+        // Early credit is no progress, because the receiver has not granted it.
+        long unsentBytes = transfer.UnsentBytes - SendFlowControl.MaxEarlyBytes;
         _writer.StartTransfer(requestId, FrameType.LargeReply, transfer);
         TimeSpan timeout = TransferStart.GetTimeout(transfer.MessageLength);
-        while (!await transfer.Ended.CompletesWithinAsync(timeout, context.Time, CancellationToken.None))
+        if (!await transfer.Ended.CompletesWithinAsync(timeout, context.Time, CancellationToken.None))
         {
             // The budget may now abort the transfer at any time.
             transfer.OnProgress = null;
-            if (transfer.UnsentBytes == unsentBytes) abort();
-            unsentBytes = transfer.UnsentBytes;
-            timeout = TransferStart.OverdueInterval;
+            Task end = Task.WhenAny(transfer.Ended, _draining.Task);
+            while (reply.IsStreamed && transfer.UnsentBytes < unsentBytes && !end.IsCompleted)
+            {
+                unsentBytes = transfer.UnsentBytes;
+                await end.CompletesWithinAsync(TransferStart.OverdueInterval, context.Time, CancellationToken.None);
+            }
+
+            abort();
         }
 
         AddTransferBytes(-bytes);
