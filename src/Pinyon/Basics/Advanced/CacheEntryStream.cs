@@ -9,7 +9,8 @@ namespace Pinyon.Advanced;
 /// <remarks>
 /// The stream behaves the same for values of every size. It supports only asynchronous reads, because the bytes may
 /// come from another node. A read throws <see cref="IOException"/> if the rest of the value is no longer available, for
-/// example because its owner failed. Dispose the stream promptly to release the memory that it pins.
+/// example because its owner failed, or because the entry was replaced or evicted during a slow read. Dispose the
+/// stream promptly to release the memory that it pins.
 /// </remarks>
 public sealed class CacheEntryStream : Stream
 {

@@ -37,6 +37,9 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// <summary>Remembers the keys that are removed.</summary>
     public GroupAnalyzer? Analyzer { get; init; }
 
+    /// <inheritdoc cref="LargeValues.LargeValueReader.UnpinForWrite"/>
+    public Func<bool> TryUnpin { get; init; } = static () => false;
+
     /// <summary>Returns the upper limit on the size of a value of the given type, in bytes.</summary>
     public int GetMaxBytes(EntryType type) => type is EntryType.String ? MaxValueBytes : MaxCollectionBytes;
 
@@ -66,10 +69,14 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
         bool isNew = creations is not null && !prefix.IsNegative && creations.IsNew(key);
 
         WriteResult result;
-        if (prefix.IsNeeded) result = WriteWithPrefix(key, prefix, value, options, now, received);
-        else if (received is not null) result = store.Write(received, options, now);
-        else if (value.Length > StoreOptions.MaxValueBytesLimit) result = new(WriteStatus.TooLarge, 0);
-        else result = store.Write(key.StoreKey, value, options, now);
+        do
+        {
+            if (prefix.IsNeeded) result = WriteWithPrefix(key, prefix, value, options, now, received);
+            else if (received is not null) result = store.Write(received, options, now);
+            else if (value.Length > StoreOptions.MaxValueBytesLimit) result = new(WriteStatus.TooLarge, 0);
+            else result = store.Write(key.StoreKey, value, options, now);
+        }
+        while (result.Status is WriteStatus.TooLarge or WriteStatus.OutOfMemory && received is null && TryUnpin());
 
         if (isNew && result.Status is WriteStatus.Stored) creations!.OnCreated(key);
         return result;

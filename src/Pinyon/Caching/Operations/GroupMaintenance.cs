@@ -1,3 +1,4 @@
+using Pinyon.Entries.LargeValues;
 using Pinyon.Invalidation;
 using Pinyon.NearCaching;
 using Pinyon.Store;
@@ -11,6 +12,7 @@ internal sealed class GroupMaintenance(
     BudgetShare share,
     EntryStore store,
     InvalidationSweeper sweeper,
+    LargeValueReader largeValues,
     ViewPublisher views,
     NodeContext node)
 {
@@ -47,6 +49,7 @@ internal sealed class GroupMaintenance(
             // A slot cannot migrate back to this node until its invalidated entries are gone.
             sweeper.Tick(isUrgent: group.Watermarks.HasSlotWatermarks || Pruner.NeedsSweep);
             Pruner.Tick();
+            largeValues.UnpinOverdue();
             group.NearCache?.Tick(node.Time.Now, maxWork);
             HitReporter?.Tick(group.ReadReporter.HasReplicas);
             group.ReadReporter.Tick();

@@ -84,6 +84,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
             MaxCollectionBytes = GroupStoreFactory.GetMaxCollectionBytes(memory.Bytes),
+            TryUnpin = largeValues.Reader.UnpinForWrite,
             Removals = reader.Removals,
             Analyzer = Analyzer,
             MissingKeys = new MissingKeyStamps(plan.QueueKeys),
@@ -164,7 +165,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         // 5. Diagnostics and maintenance.
         Inspector = new GroupInspector(
             this, Counters, _share, _store, reader, hotKeys, _memoryProfiler, shared.KeyHistory, node);
-        Maintenance = new GroupMaintenance(this, _share, _store, sweeper, views, node)
+        Maintenance = new GroupMaintenance(this, _share, _store, sweeper, largeValues.Reader, views, node)
         {
             Pruner = pruner,
             HitReporter = hitReporter,

@@ -11,8 +11,9 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
 {
     // A stream pins its value, which keeps the store from reusing the value's memory. The store limits pinned memory,
     // and a client can read slowly, even deliberately. A new reader therefore waits only briefly, and the oldest
-    // streams are then unpinned until its value fits. An unpinned stream continues while its entry is unchanged, and
-    // fails if the entry is replaced. Values that are being sent to replicas are never unpinned early.
+    // streams are then unpinned until its value fits. A write that finds no space does the same. Other groups cannot,
+    // so an overdue stream is unpinned in any case. An unpinned stream continues while its entry is unchanged, and
+    // fails if the entry is replaced or evicted. Values that are being sent to replicas are never unpinned early.
 
     /// <summary>How long a stream keeps its pin although others wait, and how long a reader waits for a pin.</summary>
     public static readonly TimeSpan GracePeriod = TimeSpan.FromMilliseconds(500);
@@ -133,6 +134,27 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         pin.Dispose();
         Queue.SignalRelease();
     }
+
+    /// <summary>Unpins the oldest stream, for a write that has found no space.</summary>
+    /// <returns>False if no stream has had its pin for the <see cref="GracePeriod"/>.</returns>
+    public bool UnpinForWrite() => UnpinOldest(GracePeriod);
+
+    /// <summary>Unpins the streams that have had their pins for 15 seconds, plus one second per megabyte.</summary>
+    public void UnpinOverdue()
+    {
+        PinnedValueStream[] overdue;
+        using (_lock.Enter())
+        {
+            if (_pinned.Count == 0) return;
+            overdue = [.. _pinned.Where(IsOverdue)];
+            foreach (PinnedValueStream stream in overdue) _pinned.Remove(stream.ListNode!);
+        }
+
+        foreach (PinnedValueStream stream in overdue) stream.Unpin();
+    }
+
+    private bool IsOverdue(PinnedValueStream stream) =>
+        time.GetElapsedTime(stream.PinnedAt) > TimeSpan.FromSeconds(15 + (stream.Length >> 20));
 
     private bool TryPinEntry(in CacheKey key, out PinnedEntry? entry)
     {

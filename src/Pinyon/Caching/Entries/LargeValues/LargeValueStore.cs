@@ -20,6 +20,7 @@ internal sealed class LargeValueStore
         Writer = writer;
         reader.Queue.Companion = writer.Queue;
         writer.Queue.Companion = reader.Queue;
+        writer.TryUnpin = reader.UnpinForWrite;
     }
 
     public LargeValueReader Reader { get; }

@@ -25,6 +25,9 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     /// <summary>The queue of callers that are waiting for store memory to receive a value.</summary>
     public PinWaitQueue Queue { get; } = new(time);
 
+    /// <inheritdoc cref="LargeValueReader.UnpinForWrite"/>
+    public Func<bool> TryUnpin { get; set; } = static () => false;
+
     /// <summary>Returns the maximum length, including an encoded prefix, of an entry in any store.</summary>
     public static int GetMaxLength(ReadOnlySpan<byte> prefix) =>
         prefix.IsEmpty || EntryPrefix.Read(prefix).Type is EntryType.String
@@ -53,8 +56,9 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
         long length = prefix.Length + value.Length;
         if (length > GetMaxLength(prefix.Span)) return (null, BeginWriteStatus.TooLarge);
 
-        BeginWriteStatus status = store.BeginWrite(
-            key.StoreKey, length, clock.Now, out UncommittedEntry? uncommitted, ignoresQuota: false, isUnevictableCopy);
+        UncommittedEntry? uncommitted;
+        BeginWriteStatus status;
+        Reserve();
         if (status is BeginWriteStatus.Busy && timeout > TimeSpan.Zero)
         {
             await Queue.WaitAsync(TryReserveAgain, timeout, cancellationToken);
@@ -85,10 +89,19 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
             using (_lock.Enter()) _transfers.Remove(transfer);
         }
 
+        void Reserve()
+        {
+            do
+            {
+                status = store.BeginWrite(
+                    key.StoreKey, length, clock.Now, out uncommitted, ignoresQuota: false, isUnevictableCopy);
+            }
+            while (status is BeginWriteStatus.Busy && TryUnpin());
+        }
+
         bool TryReserveAgain()
         {
-            status = store.BeginWrite(
-                key.StoreKey, length, clock.Now, out uncommitted, ignoresQuota: false, isUnevictableCopy);
+            Reserve();
             if (status is BeginWriteStatus.Busy) AbortSlowTransfer();
             return status is not BeginWriteStatus.Busy;
         }
