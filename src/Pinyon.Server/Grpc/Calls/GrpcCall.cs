@@ -38,6 +38,7 @@ internal sealed class GrpcCall
     /// <summary>The timestamp from which the response is aborted if loads wait for memory.</summary>
     private long _overdueAt = long.MaxValue;
     private volatile bool _hasClientRead;
+    private int _bytesSinceProgress;
     private ClientConnectionLimiter.Permit? _permit;
     private volatile PipeReader? _discardedRequest;
     private bool _isExecuting;
@@ -156,9 +157,14 @@ internal sealed class GrpcCall
     public void OnSent(int bytes)
     {
         if (ResponseBytes == 0) return;
+        Memory?.OnSent(bytes);
+        _bytesSinceProgress += bytes;
+
+        // No other call can take a report's permit, so its holder gets no more time.
+        if (_bytesSinceProgress < BatchReservation.MinProgressBytes || ReportPermit is not null) return;
+        _bytesSinceProgress = 0;
         _hasClientRead = true;
         SetTimeout(TransferTimeout.StallTimeout);
-        Memory?.OnSent(bytes);
     }
 
     /// <summary>Counts the response as aborted, if the call has started to send one.</summary>

@@ -3,6 +3,7 @@ using Pinyon.Analysis;
 using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
+using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest.Contracts;
@@ -11,8 +12,11 @@ namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/server/http.md describes them.</summary>
 internal sealed class ClusterEndpoints(
-    ReportCollector reports, ServedGroupDirectory servedGroups, ReportResponseLimiter limiter, NodeLeaver leaver)
-    : IRestEndpoints
+    ReportCollector reports,
+    ServedGroupDirectory servedGroups,
+    ReportResponseLimiter limiter,
+    NodeLeaver leaver,
+    TimeProvider time) : IRestEndpoints
 {
     private const ClientPermissions Admin = ClientPermissions.Admin;
 
@@ -127,8 +131,7 @@ internal sealed class ClusterEndpoints(
             throw new ApiException(ApiError.GroupNotFound, $"The cluster has no group '{group}' in use.");
         }
 
-        request.Context.Response.Headers.CacheControl = "no-store";
-        await request.WriteJsonAsync(report, AnalysisJsonContext.Default.AnalysisReport);
+        await SendAsync(request, report, AnalysisJsonContext.Default.AnalysisReport);
     }
 
     private async Task ListMembersAsync(RestRequest request)
@@ -203,7 +206,19 @@ internal sealed class ClusterEndpoints(
     private async Task WriteAsync<T>(RestRequest request, JsonTypeInfo<T> type, bool hasReports, Func<T> createBody)
     {
         using IDisposable? permit = hasReports ? limiter.Acquire() : null;
+        await SendAsync(request, createBody(), type);
+    }
+
+    // No other request can take a report's permit, so the whole response has one deadline.
+    private async Task SendAsync<T>(RestRequest request, T body, JsonTypeInfo<T> type)
+    {
+        using var deadline = new CancellationTokenSource(TransferTimeout.StallTimeout, time);
+        await using CancellationTokenRegistration abort = deadline.Token.Register(() =>
+        {
+            request.Context.Features.Get<AbortedResponseReporter>()?.Report(AbortedResponseReporter.Stalled);
+            request.Context.Abort();
+        });
         request.Context.Response.Headers.CacheControl = "no-store";
-        await request.WriteJsonAsync(createBody(), type);
+        await request.WriteJsonAsync(body, type);
     }
 }
