@@ -58,6 +58,10 @@ internal sealed class EntryEventDispatcher(
         group.Analyzer.RecordLoad(flight.Key.Bytes.Span, duration, flight.Call?.Flights.Count ?? 1, result);
     }
 
+    /// <summary>Records that a lease holder's load has failed. The holder does not send its error.</summary>
+    public void OnLeasedLoadFailed(in CacheKey key) => group.OriginMonitor.RecordFailure(
+        LoadResult.Failed("The load ran on the node that requested the key."), HasOldValue(key));
+
     /// <summary>Handles the end of one call of the loader, once the loads of all its keys have completed.</summary>
     public void OnCompleted(IReadOnlyList<Flight> flights) => group.Replicas.ReplicateLoads(flights);
 

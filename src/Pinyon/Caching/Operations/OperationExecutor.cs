@@ -198,6 +198,7 @@ internal sealed class OperationExecutor(
         if (release.HasFailed)
         {
             group.Origin.RecordFailure(key.Hash, isSlow: false, failedVersion: release.Token);
+            group.Events.OnLeasedLoadFailed(key);
         }
         else if (release.ReleasesAllWaiters)
         {
