@@ -38,6 +38,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
 
     /// <summary>
     /// A message that describes a degraded state that an operator should investigate, or null if there is none.
+    /// Applications may publish it anonymously, so it quotes no error of a loader.
     /// </summary>
     public string? Problem
     {
@@ -46,7 +47,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             if (Stall is { } stall) return stall;
 
             // Mention only the first problem with members, because several can describe the same unreachable member.
-            string[] messages = [.. Problems
+            string[] messages = [.. FindProblems(quotesLoaders: false)
                 .DistinctBy(problem => IsAboutMembers(problem) ? "" : problem.Message)
                 .Select(problem => problem.Message)];
             return messages.Length == 0 ? null : string.Join(' ', messages);
@@ -54,8 +55,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     }
 
     /// <summary>The degraded states that an operator should investigate, the worst first.</summary>
-    public IEnumerable<HealthProblem> Problems => node.Api.Health.FindProblems()
-        .OrderByDescending(problem => (HealthProblem.GetSeverity(problem.Code), problem.FailsRequests));
+    public IEnumerable<HealthProblem> Problems => FindProblems(quotesLoaders: true);
 
     // A stalled thread may hold any lock, so nothing else about the node is read while there is one.
     private string? Stall =>
@@ -105,6 +105,9 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
                 new HealthCheckResult(context.Registration.FailureStatus, problem),
             (var status, _) => new HealthCheckResult(context.Registration.FailureStatus, $"The node is {status}."),
         });
+
+    private IEnumerable<HealthProblem> FindProblems(bool quotesLoaders) => node.Api.Health.FindProblems(quotesLoaders)
+        .OrderByDescending(problem => (HealthProblem.GetSeverity(problem.Code), problem.FailsRequests));
 
     private static bool IsAboutMembers(HealthProblem problem) =>
         problem.Code is HealthProblem.ForeignNode or HealthProblem.Membership or HealthProblem.RingMismatch

@@ -93,7 +93,8 @@ internal sealed class NodeHealth(
     }
 
     /// <summary>Returns all degraded states that an operator should investigate, most specific first.</summary>
-    public IEnumerable<HealthProblem> FindProblems()
+    /// <param name="quotesLoaders">Whether to include the errors of loaders, which can contain keys or data.</param>
+    public IEnumerable<HealthProblem> FindProblems(bool quotesLoaders = true)
     {
         if (Threads.Problem is { } stuck) yield return new(HealthProblem.StuckThread, stuck);
         if (FindIncompatibility() is { } incompatibility)
@@ -150,6 +151,7 @@ internal sealed class NodeHealth(
         {
             // A slow origin fails no read, so only the reports of the whole cluster mention it.
             if (group.OriginState is not { Fault: not OriginFault.Slow } origin) continue;
+            if (!quotesLoaders) origin = origin with { Reason = "" };
             yield return OriginJudge.Describe(group.Name, group.Options.OriginName, origin);
         }
 
