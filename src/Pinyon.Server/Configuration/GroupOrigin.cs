@@ -81,8 +81,10 @@ internal sealed class GroupOrigin : IDisposable
         bool hasDescriptors = false;
         try
         {
-            await shared.Descriptors.AcquireAsync(cancellationToken);
-            hasDescriptors = true;
+            // Give up before the load times out, because a timeout would be blamed on the origin.
+            TimeSpan timeout = shared.Group.Options.LoadTimeout / 2;
+            hasDescriptors = await shared.Descriptors.TryAcquireAsync(timeout, cancellationToken);
+            if (!hasDescriptors) return LoadResult.Busy;
 
             // Nothing after the load can block, so it needs no loader thread.
             return await shared.Loader.LoadAsync(key, context, cancellationToken).ConfigureAwait(false);

@@ -51,14 +51,22 @@ internal sealed class OriginDescriptorBudget(int maxDescriptors, TimeProvider ti
         private long Guaranteed => Math.Min((long)maxLoads * descriptorsPerLoad, budget.Max / 2 / budget._shares.Count);
 
         /// <summary>Waits until another load may open a connection or a file.</summary>
-        public async ValueTask AcquireAsync(CancellationToken cancellationToken)
+        /// <returns>False if no descriptor has become free within <paramref name="timeout"/>.</returns>
+        public async ValueTask<bool> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken)
         {
+            var deadline = Deadline.After(timeout, budget.Time);
+
             // Continue on the group's loader threads, because the loader may block.
             bool isAcquired = _idle.Wait(0, cancellationToken);
-            while (!isAcquired) isAcquired = TryGrow() || await _idle.WaitAsync(RetryInterval, cancellationToken);
+            while (!isAcquired && !TryGrow())
+            {
+                if (deadline.Remaining <= TimeSpan.Zero) return false;
+                isAcquired = await _idle.WaitAsync(RetryInterval, cancellationToken);
+            }
 
             // Concurrent loads may lose an update, which at worst closes connections early.
             _recentLoads = Math.Max(_recentLoads, _permits - _idle.CurrentCount);
+            return true;
         }
 
         public void Release() => _idle.Release();
