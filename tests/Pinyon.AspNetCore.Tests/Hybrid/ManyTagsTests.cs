@@ -3,6 +3,7 @@ using Pinyon.Messages;
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
 /// <summary>Tests the removal of more tags than one request can carry.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class ManyTagsTests(ITestOutputHelper output)
 {
     [Theory]
@@ -49,9 +50,9 @@ public sealed class ManyTagsTests(ITestOutputHelper output)
                 await trio.WarmAsync("old");
                 string[] tags = CreateTags(count);
                 long start = TimeProvider.System.GetTimestamp();
-                long before = GC.GetAllocatedBytesForCurrentThread(); // In virtual time, all nodes share this thread.
+                long before = Allocations.OnThisThread(); // In virtual time, all nodes share this thread.
                 await trio.A.RemoveByTagAsync(tags);
-                bytes = GC.GetAllocatedBytesForCurrentThread() - before;
+                bytes = Allocations.OnThisThread() - before;
                 output.WriteLine($"{count} tags: {bytes} bytes, {TimeProvider.System.GetElapsedTime(start)}");
             });
             return bytes;

@@ -89,33 +89,35 @@ public sealed class BatchFailureTests
     {
         public ICacheGroup Untyped => inner.Untyped;
 
-        public ValueTask<string?> GetAsync(string key, CancellationToken cancellationToken) =>
+        public ValueTask<string?> GetAsync(string key, CancellationToken cancellationToken = default) =>
             inner.GetAsync(key, cancellationToken);
 
-        public ValueTask<string?> GetIfPresentAsync(string key, CancellationToken cancellationToken) =>
+        public ValueTask<string?> GetIfPresentAsync(string key, CancellationToken cancellationToken = default) =>
             inner.GetIfPresentAsync(key, cancellationToken);
 
         public ValueTask<IReadOnlyList<TypedGetResult<string>>> GetManyAsync(
-            IReadOnlyList<string> keys, CancellationToken cancellationToken) =>
+            IReadOnlyList<string> keys, CancellationToken cancellationToken = default) =>
             inner.GetManyAsync(keys, cancellationToken);
 
         public ValueTask SetAsync(
-            string key, string value, TypedEntryOptions options, CancellationToken cancellationToken) =>
-            inner.SetAsync(key, value, options, cancellationToken);
+            string key,
+            string value,
+            TypedEntryOptions options = default,
+            CancellationToken cancellationToken = default) => inner.SetAsync(key, value, options, cancellationToken);
 
         public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
             IEnumerable<KeyValuePair<string, string>> values,
-            TypedEntryOptions options,
-            CancellationToken cancellationToken) => inner.SetManyAsync(values, options, cancellationToken);
+            TypedEntryOptions options = default,
+            CancellationToken cancellationToken = default) => inner.SetManyAsync(values, options, cancellationToken);
 
-        public ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken) =>
+        public ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken = default) =>
             inner.RemoveAsync(key, cancellationToken);
 
         public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
-            IReadOnlyList<string> keys, CancellationToken cancellationToken) =>
+            IReadOnlyList<string> keys, CancellationToken cancellationToken = default) =>
             inner.RemoveManyAsync(keys, cancellationToken);
 
-        public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken) =>
+        public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
             inner.RemoveByTagAsync(tag, cancellationToken);
     }
 }

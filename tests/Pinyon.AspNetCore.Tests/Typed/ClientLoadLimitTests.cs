@@ -1,6 +1,5 @@
 using System.Data.Common;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.AspNetCore.Tests.Testing;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Typed;

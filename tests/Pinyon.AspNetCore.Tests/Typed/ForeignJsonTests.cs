@@ -6,8 +6,11 @@ using Pinyon.Testing;
 namespace Pinyon.AspNetCore.Tests.Typed;
 
 /// <summary>Tests how a typed group reads JSON that another program has written.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed partial class ForeignJsonTests
 {
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
     [Theory]
     [InlineData("""{"name":"pine","cents":250}""", "pine", 250, false)]
     [InlineData("""{"name":"pine","cents":250}""", "pine", 250, true)]
@@ -35,8 +38,8 @@ public sealed partial class ForeignJsonTests
     public void An_object_without_any_known_member_is_an_error_and_stays(string json, bool isGenerated) =>
         Run<Order>(json, isGenerated, async orders =>
         {
-            await Assert.ThrowsAsync<JsonException>(async () => await orders.GetAsync("k"));
-            await Assert.ThrowsAsync<JsonException>(async () => await orders.GetIfPresentAsync("k"));
+            await Assert.ThrowsAsync<JsonException>(async () => await orders.GetAsync("k", Cancellation));
+            await Assert.ThrowsAsync<JsonException>(async () => await orders.GetIfPresentAsync("k", Cancellation));
 
             (await orders.GetManyAsync(["k", "missing"])).Select(each => each.Error?.Failure)
                 .ShouldBe([CacheFailure.WrongType, null]);
@@ -60,7 +63,7 @@ public sealed partial class ForeignJsonTests
     [InlineData("""{"$type":7,"item":{"error":"quota"}}""")]
     public void The_members_of_a_derived_type_are_checked(string json) =>
         Run<Shape>(json, isGenerated: false, group =>
-            Assert.ThrowsAsync<JsonException>(async () => await group.GetAsync("k")));
+            Assert.ThrowsAsync<JsonException>(async () => await group.GetAsync("k", Cancellation)));
 
     [Theory]
     [InlineData("""{"$type":"circle","radius":2}""", 2)]
@@ -81,9 +84,9 @@ public sealed partial class ForeignJsonTests
             async Task<long> MeasureHitAsync(string key)
             {
                 for (int i = 0; i < 3; i++) await orders.GetAsync(key);
-                long before = GC.GetAllocatedBytesForCurrentThread();
+                long before = Allocations.OnThisThread();
                 await orders.GetAsync(key);
-                return GC.GetAllocatedBytesForCurrentThread() - before;
+                return Allocations.OnThisThread() - before;
             }
         });
     }

@@ -5,6 +5,8 @@ namespace Pinyon.AspNetCore.Tests.Typed;
 /// <summary>Tests key formats that give two keys the same text.</summary>
 public sealed class KeyCollisionTests
 {
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
     private static readonly Address Owner = new("acme", "eu:plan");
     private static readonly Address Other = new("acme:eu", "plan");
 
@@ -26,13 +28,13 @@ public sealed class KeyCollisionTests
 
             var error = await Assert.ThrowsAsync<ArgumentException>(() => call switch
             {
-                "get" => plans.GetAsync(Other).AsTask(),
-                "get if present" => plans.GetIfPresentAsync(Other).AsTask(),
-                "get many" => plans.GetManyAsync([Other]).AsTask(),
-                "set" => plans.SetAsync(Other, "other").AsTask(),
-                "set many" => plans.SetManyAsync([new(Other, "other")]).AsTask(),
-                "remove" => plans.RemoveAsync(Other).AsTask(),
-                _ => plans.RemoveManyAsync([Other]).AsTask(),
+                "get" => plans.GetAsync(Other, Cancellation).AsTask(),
+                "get if present" => plans.GetIfPresentAsync(Other, Cancellation).AsTask(),
+                "get many" => plans.GetManyAsync([Other], Cancellation).AsTask(),
+                "set" => plans.SetAsync(Other, "other", cancellationToken: Cancellation).AsTask(),
+                "set many" => plans.SetManyAsync([new(Other, "other")], cancellationToken: Cancellation).AsTask(),
+                "remove" => plans.RemoveAsync(Other, Cancellation).AsTask(),
+                _ => plans.RemoveManyAsync([Other], Cancellation).AsTask(),
             });
 
             error.Message.ShouldContain("AddKeyFormat");
@@ -48,7 +50,7 @@ public sealed class KeyCollisionTests
             ITypedGroup<string> texts = cluster.Nodes[0].Get<ITypedGroup<string>>();
             await texts.SetAsync("a", "first");
 
-            await Assert.ThrowsAsync<ArgumentException>(async () => await texts.GetAsync("a "));
+            await Assert.ThrowsAsync<ArgumentException>(async () => await texts.GetAsync("a ", Cancellation));
         });
 
     [Fact]

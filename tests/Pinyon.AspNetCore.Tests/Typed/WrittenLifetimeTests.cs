@@ -8,6 +8,8 @@ namespace Pinyon.AspNetCore.Tests.Typed;
 /// <summary>Tests how long a typed group serves an object that the application has written.</summary>
 public sealed class WrittenLifetimeTests
 {
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
     private const string Loaded = "loaded";
     private const string Written = "written";
 
@@ -113,7 +115,7 @@ public sealed class WrittenLifetimeTests
             }
 
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
-            await Assert.ThrowsAsync<CacheException>(async () => await texts.GetAsync(1));
+            await Assert.ThrowsAsync<CacheException>(async () => await texts.GetAsync(1, Cancellation));
             (await texts.GetAsync(2)).ShouldBe(Written);
         });
 
@@ -164,10 +166,12 @@ public sealed class WrittenLifetimeTests
             ITypedGroup<int, string> texts = Texts(cluster.Nodes[0]);
             await texts.SetAsync(1, Written, new() { Tags = ["old"], TimeToLive = TimeSpan.FromDays(1) });
             await texts.SetAsync(2, Written, new() { Tags = ["other"], TimeToLive = TimeSpan.FromDays(1) });
-            await Assert.ThrowsAsync<ArgumentException>(async () => await Texts(client).RemoveByTagAsync(""));
+            await Assert.ThrowsAsync<ArgumentException>(
+                async () => await Texts(client).RemoveByTagAsync("", Cancellation));
             cluster.Partition(client);
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
-            await Assert.ThrowsAsync<CacheException>(async () => await Texts(client).RemoveByTagAsync("old"));
+            await Assert.ThrowsAsync<CacheException>(
+                async () => await Texts(client).RemoveByTagAsync("old", Cancellation));
 
             await cluster.HealAsync();
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));

@@ -82,7 +82,7 @@ public sealed class DashboardIncidentTests(Chromium chromium)
     [Fact]
     public async Task A_value_that_is_served_as_stale_can_be_removed()
     {
-        LoadResult answer = LoadResult.Found("nut"u8.ToArray());
+        var answer = LoadResult.Found("nut"u8.ToArray());
         await using var web = new WebNode(pinyon => AllowAll(pinyon).AddGroup("prices", group =>
         {
             group.Loader = (_, _, _) => ValueTask.FromResult(answer);
@@ -133,7 +133,7 @@ public sealed class DashboardIncidentTests(Chromium chromium)
 
         Task ShouldFindAsync(string group, string pattern) =>
             Expect(page.Locator("#findings li", new() { HasText = $"'{group}'" }))
-                .ToContainTextAsync(new Regex(pattern));
+                .ToContainTextAsync(new Regex(pattern, RegexOptions.None, Regex.InfiniteMatchTimeout));
     }
 
     [Fact]

@@ -35,7 +35,7 @@ public sealed class SteadyReaderTests
         using var client = new RestClient(cluster.Nodes[0].Http);
         await client.SendAsync("PUT /v1/groups/default/keys/k", new string('x', Length));
         const string Get = "GET /v1/groups/default/keys/k";
-        ByteString key = ByteString.CopyFromUtf8("k");
+        var key = ByteString.CopyFromUtf8("k");
 
         using Socket stalled = await RequestAsync(cluster.Nodes[0], Get);
         using RawGrpcClient stalledCall = await CallAsync(grpcPorts[0], "Download", new DownloadRequest { Key = key });

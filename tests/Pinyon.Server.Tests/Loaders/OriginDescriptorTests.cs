@@ -43,7 +43,7 @@ public sealed class OriginDescriptorTests : IAsyncDisposable
         await node.Process.LineAsync("added group g4", Cancellation);
 
         // Each read takes a descriptor for its client, and would take another one for its load.
-        Task slowReads = Task.WhenAll(Enumerable.Range(0, 4).Select(group => ReadAsync(client, group, keys: 215)));
+        var slowReads = Task.WhenAll(Enumerable.Range(0, 4).Select(group => ReadAsync(client, group, keys: 215)));
         await Wait.UntilAsync(async () =>
             IsExhausted() || (await client.SendAsync("GET /healthz")).Text.Contains("ulimit -n"));
         IsExhausted().ShouldBeFalse();

@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Pinyon.Analysis;
 using Pinyon.Reports;
-using Pinyon.Testing;
 using Pinyon.Tests.Loading;
 
 namespace Pinyon.Tests.Analysis;
@@ -50,7 +49,7 @@ public sealed class OriginFindingTests
         async origin =>
         {
             origin.Latency = _ => 900;
-            Task reads = Task.WhenAll(Enumerable.Range(0, 2_000).Select(async i =>
+            var reads = Task.WhenAll(Enumerable.Range(0, 2_000).Select(async i =>
             {
                 await origin.PassAsync(10 * i);
                 await origin.GetAsync($"key:{i}");
@@ -171,7 +170,7 @@ public sealed class OriginFindingTests
         },
         test);
 
-    private static Task ReadAsync(VirtualOrigin origin, string prefix) =>
+    private static Task<VirtualOrigin.Reply[]> ReadAsync(VirtualOrigin origin, string prefix) =>
         Task.WhenAll(Enumerable.Range(0, KeyCount).Select(i => origin.GetAsync($"{prefix}:{i}", node: i)));
 
     private static ReportCollector GetReports(VirtualOrigin origin) => origin.Cluster.Nodes[0].Node.Api.Reports;

@@ -5,6 +5,8 @@ namespace Pinyon.Tests.Loading;
 /// <summary>The limits and the statistics of loaders that read their own group.</summary>
 public sealed class NestedLoadTests
 {
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
     private int _loads;
 
     [Theory]
@@ -20,7 +22,7 @@ public sealed class NestedLoadTests
         },
         async (cluster, group) =>
         {
-            await Assert.ThrowsAsync<CacheException>(() => group.GetAsync("0").AsTask());
+            await Assert.ThrowsAsync<CacheException>(() => group.GetAsync("0", Cancellation).AsTask());
             await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
 
             _loads.ShouldBe(256);

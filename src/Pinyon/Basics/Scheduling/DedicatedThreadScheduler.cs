@@ -62,6 +62,7 @@ internal sealed class DedicatedThreadScheduler(string threadName, int maxThreads
     private Thread? _lastWorker;
 
     private long _lastDequeuedAt;
+    private int _maxThreads = maxThreads;
     private int _threadCount;
     private int _idleCount;
     private int _quickStreak;
@@ -69,12 +70,12 @@ internal sealed class DedicatedThreadScheduler(string threadName, int maxThreads
     private bool _isCheckScheduled;
     private bool _keepsIdleThreads = true;
 
-    public override int MaximumConcurrencyLevel => maxThreads;
+    public override int MaximumConcurrencyLevel => _maxThreads;
 
     /// <summary>Raises or lowers the maximum number of threads. Surplus threads exit at their idle timeout.</summary>
     public void ChangeMaxThreads(int change)
     {
-        lock (_lock) maxThreads += change;
+        lock (_lock) _maxThreads += change;
     }
 
     /// <summary>
@@ -95,7 +96,7 @@ internal sealed class DedicatedThreadScheduler(string threadName, int maxThreads
         lock (_lock)
         {
             bool isStart = task.CreationOptions.HasFlag(TaskCreationOptions.LongRunning);
-            int free = maxThreads - (_threadCount - _idleCount);
+            int free = _maxThreads - (_threadCount - _idleCount);
             if (isStart || _tasks.Count < free) _tasks.Enqueue(task);
             else RunOnPool(task);
             needsNewThread = WakeThreadLocked();
@@ -116,7 +117,7 @@ internal sealed class DedicatedThreadScheduler(string threadName, int maxThreads
     /// <returns>True if no thread is idle and the caller must start a new thread.</returns>
     private bool WakeThreadLocked()
     {
-        if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount >= maxThreads)) return false;
+        if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount >= _maxThreads)) return false;
         if (_lastWorker is not null
             && _quickStreak == QuickStreakLength
             && TimeProvider.System.GetTimestamp() - _lastDequeuedAt < MaxQuickTaskTicks)

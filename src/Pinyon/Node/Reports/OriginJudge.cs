@@ -10,7 +10,7 @@ internal static class OriginJudge
     /// <remarks>A member of protocol 4 reports no <see cref="OriginState"/>, and keeps its own problem.</remarks>
     public static MemberStatus[] Combine(MemberStatus[] rows)
     {
-        Dictionary<string, HealthProblem> problems = rows
+        var problems = rows
             .SelectMany(row => row.Report?.Groups ?? [])
             .Where(group => group.OriginState is not null)
             .GroupBy(group => group.Name, StringComparer.Ordinal)
