@@ -153,4 +153,24 @@ public sealed class QueuedLoadTests
             Task DelayAsync(PeerRequest request) =>
                 origin.PassAsync(request.Operation is PeerOperation.Load ? stall : 0);
         });
+
+    [Theory]
+    [InlineData(900)]
+    [InlineData(1_200)]
+    [InlineData(60_000)]
+    public void A_load_that_starts_again_after_a_stall_gets_a_whole_load_timeout(int stall) =>
+        VirtualOrigin.Run(nodes: 3, _ => { }, async origin =>
+        {
+            origin.Latency = _ => 8_000;
+            VirtualNode owner = origin.Cluster.GetOwner("pine", "loaded");
+            VirtualNode caller = origin.Cluster.Nodes.First(node => node != owner);
+            Task<CacheEntry?> read = caller.GetGroup("loaded").GetAsync("pine").AsTask();
+            await origin.PassAsync(2_300);
+
+            origin.Cluster.Freeze(owner);
+            await origin.PassAsync(stall);
+            await origin.Cluster.HealAsync();
+
+            ScriptedLoader.TextOf(await read).ShouldBe("nut");
+        });
 }

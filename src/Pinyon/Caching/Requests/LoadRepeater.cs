@@ -28,6 +28,9 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
     /// <summary>The deadline of the attempt with which the wait for the present loads has begun.</summary>
     private Deadline _first = call.Deadline;
 
+    /// <summary>Whether an owner has missed an attempt. Its load may start again, so the wait is doubled.</summary>
+    private bool _hasOwnerStalled;
+
     private int _answered;
     private PermitLoan? _loan;
 
@@ -91,6 +94,7 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
         List<TargetBatch> batches = call.CreateBatches(index =>
         {
             if (GetNextOptions(index) is not { } options) return null;
+            _hasOwnerStalled |= HasNoAnswer(index) || call.Outcomes[index].Rank > 0;
             hasPrivateLoads |= call.Outcomes[index].Result.Status is PeerStatus.NotShared;
             return Repeat(index, options);
         });
@@ -114,7 +118,7 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
             { Status: PeerStatus.NotShared } when options is not { IsPrivate: true } =>
                 (options ?? new()) with { IsPrivate = true, LoadTicket = 0 },
             { Status: PeerStatus.LoadRunning, Detail: RunningLoad load }
-                when MayWait(TimeSpan.FromMilliseconds(load.TimeoutMilliseconds)) =>
+                when MayWait(TimeSpan.FromMilliseconds(load.TimeoutMilliseconds) * (_hasOwnerStalled ? 2 : 1)) =>
                 (options ?? new()) with { LoadTicket = load.Ticket },
             _ when HasNoAnswer(index) && ownersTimeout > TimeSpan.Zero && MayWait(ownersTimeout) => options ?? new(),
             _ => null,
