@@ -63,6 +63,24 @@ public sealed class OriginFindingTests
         });
 
     [Fact]
+    public void A_burst_that_fails_as_busy_is_reported_for_a_minute() => VirtualOrigin.Run(
+        nodes: 1,
+        group => group.MaxConcurrentLoads = 4,
+        async origin =>
+        {
+            origin.Latency = _ => 2_000;
+            await ReadAsync(origin, "key");
+            await origin.PassAsync(20_000);
+
+            AnalysisFinding finding = (await AnalyzeAsync(origin)).Findings.ShouldHaveSingleItem();
+            finding.Message.ShouldContain("as busy");
+            finding.NextStep.ShouldContain("load-timeout");
+
+            await origin.PassAsync(55_000);
+            (await AnalyzeAsync(origin)).Findings.ShouldBeEmpty();
+        });
+
+    [Fact]
     public void Failed_loads_count_as_failed_reads_and_have_no_latency() => Run(async origin =>
     {
         origin.Respond = (_, _) => LoadResult.Failed("No such table");

@@ -53,6 +53,7 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     private int _borrowed;
     private double _lossRatio;
     private TimeSpan _overloadEndsAt;
+    private TimeSpan _reportEndsAt;
 
     /// <summary>The number of queued loads for which no caller waits. It is read without the lock.</summary>
     public int BackgroundQueueLength => _backgroundQueue.Count;
@@ -65,6 +66,9 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
 
     /// <summary>Whether callers request more loads than the origin completes.</summary>
     public bool IsOverloaded => time.PreciseNow < _overloadEndsAt;
+
+    /// <summary>Whether the origin is overloaded, or was so recently that operators should still be told.</summary>
+    public bool WasOverloaded => IsOverloaded || time.PreciseNow < _reportEndsAt;
 
     /// <summary>Requests a permit. One of the request's callbacks is invoked, possibly synchronously.</summary>
     public void Acquire(LoadPermitRequest request)
@@ -212,7 +216,9 @@ internal sealed class LoadLimiter(int limit, MonotonicTime time)
     {
         request.Node.List?.Remove(request.Node);
         _lossRatio += (1 - _lossRatio) * LossWeight;
-        if (_lossRatio > MaxLossRatio) _overloadEndsAt = time.PreciseNow + OverloadDuration;
+        if (_lossRatio <= MaxLossRatio) return;
+        _overloadEndsAt = time.PreciseNow + OverloadDuration;
+        _reportEndsAt = time.PreciseNow + OriginHealth.FailureLifetime;
     }
 }
 

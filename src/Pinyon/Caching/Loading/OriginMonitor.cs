@@ -40,7 +40,7 @@ internal sealed class OriginMonitor(OriginHealth health, MonotonicTime time)
     }
 
     /// <summary>Returns the origin's most important fault, or null if it has none.</summary>
-    /// <param name="isOverloaded">Whether the limit on concurrent loads rejects loads.</param>
+    /// <param name="isOverloaded">Whether the limit on concurrent loads has recently rejected loads.</param>
     public OriginState? GetState(bool isOverloaded)
     {
         int keys = health.CountFailedKeys();

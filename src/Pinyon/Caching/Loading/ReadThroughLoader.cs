@@ -75,8 +75,8 @@ internal sealed class ReadThroughLoader(
     /// <summary>The lender of this group's loader that runs the calling code, or null outside such a loader.</summary>
     public PermitLender? CurrentLender => PermitLender.Find(Limiter);
 
-    /// <inheritdoc cref="LoadLimiter.IsOverloaded"/>
-    public bool IsOverloaded => Limiter.IsOverloaded;
+    /// <inheritdoc cref="LoadLimiter.WasOverloaded"/>
+    public bool WasOverloaded => Limiter.WasOverloaded;
 
     private LoadLimiter Limiter => _runner.Limiter;
 

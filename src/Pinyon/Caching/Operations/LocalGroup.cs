@@ -265,7 +265,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     public OriginMonitor OriginMonitor { get; }
 
     /// <summary>What is wrong with the origin of this node's loader, or null.</summary>
-    public OriginState? OriginState => Loader is null ? null : OriginMonitor.GetState(Loader.IsOverloaded);
+    public OriginState? OriginState => Loader is null ? null : OriginMonitor.GetState(Loader.WasOverloaded);
 
     public LoadResultStore LoadResults { get; }
 

@@ -94,8 +94,9 @@ internal static class FailureMapper
                 CacheFailure.LoadFailed, outcome.Result.ErrorMessage, (outcome.Result.Detail as PeerError)?.Exception),
             PeerStatus.Busy => Fail(
                 CacheFailure.Busy,
-                "The key's owner is overloaded: too many loads or large values are in progress. Retry later, or give "
-                    + "it more memory or concurrent loads."),
+                "The key's owner is overloaded: too many loads or large values are in progress. Retry later. For "
+                    + "loads, raise the group's MaxConcurrentLoads, or set its LoadTimeout so that they queue longer. "
+                    + "For large values, give the owner more memory."),
             PeerStatus.Locked => outcome with
             {
                 Error = new(CacheFailure.Busy, "A long command or transaction holds the key. Nothing was changed."),

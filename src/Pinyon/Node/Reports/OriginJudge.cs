@@ -52,7 +52,7 @@ internal static class OriginJudge
     private static string DescribeFault(OriginState state) => state.Fault switch
     {
         OriginFault.Slow => $"is slow: a load took {state.Reason}. Reads wait that long, unless they get stale values.",
-        OriginFault.Overloaded => "is overloaded, so some reads fail as busy.",
+        OriginFault.Overloaded => "is overloaded, so some reads have failed as busy.",
         OriginFault.Unreachable => $"was unreachable {DescribeFailures(state)}",
         OriginFault.Denied => $"has denied access {DescribeFailures(state)}",
         OriginFault.Hanging => $"has not answered in time {DescribeFailures(state)}",
@@ -80,7 +80,8 @@ internal static class OriginJudge
             "Look for locks or exhausted connections at the origin. If its answers need longer, raise load-timeout.",
         OriginFault.Slow => "Speed up the origin, or set refresh-after, which reloads values before they expire.",
         OriginFault.Overloaded =>
-            "If the origin has spare capacity, raise max-concurrent-loads. Otherwise cache its values for longer.",
+            "If the origin has spare capacity, raise max-concurrent-loads. Otherwise cache its values for longer, or "
+                + "set load-timeout, which lets the loads of a burst queue for that long.",
         _ => HealthProblem.GetFix(HealthProblem.Origin),
     };
 }
