@@ -50,8 +50,12 @@ internal sealed class TypedLoader<TKey, TValue>(
         return results;
     }
 
-    private static LoadResult ToFailure(Exception error) =>
-        LoadResult.Failed($"{error.GetType()}: {ExceptionText.GetMessage(error)}") with { Error = error };
+    // A chain of nested loads would repeat the type of the cache's own exception until the cause is cut off.
+    private static LoadResult ToFailure(Exception error)
+    {
+        string prefix = error is CacheException ? "" : $"{error.GetType()}: ";
+        return LoadResult.Failed(prefix + ExceptionText.GetMessage(error)) with { Error = error };
+    }
 
     // Serializes the objects before their scope ends, because a lazy sequence or a getter may need its services.
     private async ValueTask<LoadResult[]> RunAsync(TKey[] keys, CancellationToken cancellationToken)
