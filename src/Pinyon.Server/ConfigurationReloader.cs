@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Peering.Identity;
@@ -64,7 +65,7 @@ internal sealed partial class ConfigurationReloader(
     public void Dispose() => _files?.Dispose();
 
     // An unreadable file counts as changed. The configuration's reader then reports the reason.
-    private static byte[] ReadFile(string path) => SmallFile.Read(path) is { IsValid: true } file ? file.Value : [];
+    private static byte[] ReadFile(string path) => Encoding.UTF8.GetBytes(GetFingerprint(path));
 
     // The error for a directory differs from the one for a missing path.
     private static string GetFingerprint(string path)

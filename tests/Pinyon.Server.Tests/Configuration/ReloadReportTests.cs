@@ -58,6 +58,22 @@ public sealed class ReloadReportTests : IDisposable
     }
 
     [Fact]
+    public async Task A_deleted_file_that_returns_empty_is_no_longer_reported_as_missing()
+    {
+        await using var node = ServerNode.WithFreePorts("a");
+        string file = Write(node, "");
+        await node.StartAsync("--memory", "64MB", "--config", file);
+        Write(node, """ "Groups": {"first": {}}""");
+        await node.Process.LineAsync("added group first", Cancellation);
+        File.Delete(file);
+        await node.Process.LineAsync("does not exist", Cancellation);
+
+        await File.WriteAllTextAsync(file, "", Cancellation);
+
+        (await node.Process.LineAsync("not valid JSON", Cancellation)).ShouldContain(Path.GetFileName(file));
+    }
+
+    [Fact]
     public async Task An_invalid_file_is_parsed_again_only_when_something_that_it_names_changes()
     {
         await using var node = ServerNode.WithFreePorts("a");
