@@ -339,7 +339,16 @@ internal sealed class SlotCoordinator(
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
     {
         if (before.Slots == after.Slots) return;
-        Apply(machine => machine.OnMembersChanged(after.Slots));
+        Apply(machine =>
+        {
+            // A peer that no publication has seen yet has no session, and the new list may lack its address.
+            foreach (PeerState peer in machine.Peers)
+            {
+                if (machine.FindListedMember(peer.Name) is { } listed) GetSessionLocked(listed);
+            }
+
+            machine.OnMembersChanged(after.Slots);
+        });
         foreach (MemberLink link in before.Links.Except(after.Links).Concat(after.Links.Except(before.Links)))
         {
             _sessions.GetValueOrDefault(link.Member.Name)?.Send();
