@@ -207,7 +207,7 @@ public sealed class DashboardTests(Chromium chromium)
         JsonNode.Parse(analysis)!["hotKeys"]!.ToJsonString().Length.ShouldBeInRange(6_000, 7_000);
         (state + analysis).Length.ShouldBeLessThan(12_000);
         (state + analysis + await web.RequestAsync(Pine)).ShouldNotContain("secret");
-        (await web.RequestAsync($"{Pine}!")).Text.ShouldStartWith("A key must be 1 to 65535 bytes long");
+        (await web.RequestAsync($"{Pine}!")).Text.ShouldStartWith("A key must be at most 65535 bytes long");
         (await web.RequestAsync("ui/api/groups/x/explain/eQ")).Text.ShouldBe("There is no such group.\n");
         (await web.RequestAsync("ui/api/groups/default/explain/_-2ggA")).Status.ShouldBe(HttpStatusCode.OK);
     }
