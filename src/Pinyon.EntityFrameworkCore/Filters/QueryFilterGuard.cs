@@ -38,7 +38,8 @@ internal sealed class QueryFilterGuard(
         throw load.Refuse(
             $"A query filter reads a value from {context.Name} ({parameter}), but the loader of the group "
             + $"'{load.Group}' runs without its caller's request or tenant. Make the tenant a part of the key, set it "
-            + "in the loader before the context is created, and set the group's LoaderHandlesQueryFilters. See "
+            + "in the loader before the context is created, and set the group's LoaderHandlesQueryFilters. A context "
+            + "parameter is created before the loader runs, so take an IDbContextFactory instead. See "
             + $"\"Tenants and query filters\" in the EF Core guide.{advice}");
     }
 
