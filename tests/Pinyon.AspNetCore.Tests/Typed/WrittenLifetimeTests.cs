@@ -25,7 +25,7 @@ public sealed class WrittenLifetimeTests
     public void A_written_object_is_served_as_long_as_a_loaded_one(bool isClient, string source, int seconds)
     {
         var life = TimeSpan.FromSeconds(seconds);
-        VirtualCluster.Run(nodes: 1, isClient ? static _ => { } : Register, async cluster =>
+        VirtualCluster.Run(nodes: 1, !isClient ? Register : static _ => { }, async cluster =>
         {
             VirtualNode node = isClient ? await cluster.AddClientAsync(Register) : cluster.Nodes[0];
             ITypedGroup<int, string> texts = Texts(node);

@@ -57,7 +57,7 @@ public sealed class NestedLoadTests
         bool inClient, Func<VirtualCluster, CacheGroup, string, Task> load, Func<VirtualCluster, CacheGroup, Task> test)
     {
         VirtualCluster running = null!;
-        VirtualCluster.Run(nodes: 3, inClient ? _ => { } : AddGroup, async cluster =>
+        VirtualCluster.Run(nodes: 3, !inClient ? AddGroup : _ => { }, async cluster =>
         {
             running = cluster;
             VirtualNode node = inClient ? await cluster.AddClientAsync(AddGroup) : cluster.Nodes[0];

@@ -121,7 +121,7 @@ public sealed class SoftPurgeTests
     private void Run(bool inClient, Func<VirtualCluster, CacheGroup, Task> test)
     {
         VirtualCluster running = null!;
-        VirtualCluster.Run(nodes: 2, inClient ? _ => { } : AddGroup, async cluster =>
+        VirtualCluster.Run(nodes: 2, !inClient ? AddGroup : _ => { }, async cluster =>
         {
             running = cluster;
             VirtualNode node = inClient ? await cluster.AddClientAsync(AddGroup) : cluster.Nodes[0];
