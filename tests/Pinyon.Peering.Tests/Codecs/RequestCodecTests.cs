@@ -104,11 +104,14 @@ public sealed class RequestCodecTests
     }
 
     [Theory]
-    [InlineData(31)]
-    [InlineData(300)]
-    public void Header_fields_from_a_newer_version_are_skipped(int length)
+    [InlineData(31, 0)]
+    [InlineData(33, 4)]
+    [InlineData(300, 4)]
+    public void Header_fields_from_a_newer_version_are_skipped(int length, ushort depth)
     {
-        PeerRequest request = Messages.AnyRequest(new Random(Seed), PeerOperation.Set);
+        // Only a request with a load depth has the last known field, after which a newer version's fields begin.
+        PeerRequest any = Messages.AnyRequest(new Random(Seed), PeerOperation.Set);
+        var request = new PeerRequest(any.Operation, any.Group, any.Header with { LoadDepth = depth }, any.Items);
 
         RequestCodec.Read(Damage.WithHeader(Messages.BytesOf(request), length), out PeerRequest? read)
             .ShouldBe(ProtocolError.None);
