@@ -34,6 +34,7 @@ internal sealed partial class ConfigurationReloader(
     private FileReloader<ConfigurationReloader>? _files;
     private volatile string? _pendingRestart;
     private volatile string? _problem;
+    private byte[][] _settledFingerprints = [];
     private bool _isRequested;
     private bool _haveFilesChanged;
 
@@ -49,7 +50,7 @@ internal sealed partial class ConfigurationReloader(
     public Task StartAsync(CancellationToken cancellationToken)
     {
         // The first read counts as a change too, because the files may have changed while the node was starting.
-        _files = new([.. running.Files], ReadFile, _ => MarkChanged(), NullLogger.Instance, time)
+        _files = new([.. running.Files], ReadFile, MarkChanged, NullLogger.Instance, time)
         {
             OnPolled = _ => Poll(),
         };
@@ -74,11 +75,15 @@ internal sealed partial class ConfigurationReloader(
         return file.IsValid ? Convert.ToHexString(SHA256.HashData(file.Value)) : file.Errors[0];
     }
 
-    private ConfigurationReloader MarkChanged()
+    private ConfigurationReloader MarkChanged(byte[][] fingerprints)
     {
+        _settledFingerprints = fingerprints;
         _haveFilesChanged = running.Files.Count > 0;
         return this;
     }
+
+    private bool AreFilesSettled() =>
+        running.Files.Zip(_settledFingerprints).All(file => ReadFile(file.First).AsSpan().SequenceEqual(file.Second));
 
     private void Poll()
     {
@@ -86,7 +91,7 @@ internal sealed partial class ConfigurationReloader(
         {
             bool isRequested = Interlocked.Exchange(ref _isRequested, false);
             bool mayBeFixed = _problem is not null && _namedPaths.Any(each => GetFingerprint(each.Key) != each.Value);
-            if (isRequested || _haveFilesChanged || mayBeFixed) Reload(isRequested);
+            if (isRequested || ((_haveFilesChanged || mayBeFixed) && AreFilesSettled())) Reload(isRequested);
             groups.ReturnSurplusDescriptors();
 
             // A replaced connection file can name another database.
@@ -105,10 +110,12 @@ internal sealed partial class ConfigurationReloader(
 
     private void Reload(bool isRequested)
     {
-        _haveFilesChanged = false;
         _namedPaths.Clear();
         ConfigurationResult result = ServerOptionsReader.ReadAgain(
             running.Input with { OnPathNamed = path => _namedPaths.TryAdd(path, GetFingerprint(path)) });
+
+        // This read may have seen a change that the poll has not accepted yet, and whose undoing the poll would miss.
+        _haveFilesChanged = !AreFilesSettled();
         if (result.Options is not { } next)
         {
             Report(string.Join(' ', result.Errors), isRequested);
