@@ -62,12 +62,12 @@ public sealed class SideConnectionTests(PostgresServer postgres) : IClassFixture
         string connection = await postgres.NewDatabaseAsync();
         string role = $"{new NpgsqlConnectionStringBuilder(connection).Database}_user";
         string password = "first";
+        await ExecuteAsync($"{connection};Database=postgres", $"CREATE ROLE {role} LOGIN PASSWORD '{password}'");
         var builder = new NpgsqlDataSourceBuilder($"{connection};Username={role};Password=");
         builder.UsePasswordProvider(_ => throw new NotSupportedException(), (_, _) => new(password));
         await using NpgsqlDataSource source = builder.Build();
         await using Shop shop = await Shop.StartAsync(connection, configure: pinyon =>
             pinyon.Services.ConfigureDbContext<ShopContext>(options => options.UseNpgsql(source)));
-        await ExecuteAsync(connection, $"CREATE ROLE {role} LOGIN PASSWORD '{password}'");
         await shop.ReadCountersAsync();
 
         await ExecuteAsync(connection, $"ALTER ROLE {role} PASSWORD 'second'");
