@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Scans;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http;
@@ -28,6 +29,8 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
 
     public string Name => group.Name;
 
+    public GroupApi Api => group.Api;
+
     /// <summary>The group's options on this node, which the caller must not change.</summary>
     public GroupOptions Options => group.Api.Options;
 
@@ -50,8 +53,8 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
         group.Api.OpenAsync(key, load, cancellationToken);
 
     /// <summary>
-    /// Gets the entry for a key like the other overload, but copies a local value into <paramref name="buffer"/> if
-    /// that has room for it. The entry's bytes are then valid only as long as the buffer has its array.
+    /// Gets the entry for a key like the other overload, but copies a small local value into
+    /// <paramref name="buffer"/>. The entry's bytes are then valid only as long as the buffer has its array.
     /// </summary>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token) =>
         group.Api.OpenIntoAsync(key, load, buffer, token);

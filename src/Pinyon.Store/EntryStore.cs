@@ -310,6 +310,13 @@ internal sealed class EntryStore : IDisposable
     public void ReleaseUnevictable(long bytes) => _share?.UnevictableQuota.Release(bytes);
 
     /// <summary>
+    /// Returns whether an uncommitted entry would leave plenty of memory to the writes that cannot do without one, and
+    /// to the entries that may not be evicted.
+    /// </summary>
+    public bool HasSpareMemoryFor(scoped EntryKey key, long length) =>
+        _shared.UncommittedQuota.HasSpare(length) && UnevictableUsage <= 0.5 && CanHold(key, length);
+
+    /// <summary>
     /// Reserves store memory for a value that the caller will write incrementally, so that committing the value needs
     /// no further copy.
     /// </summary>

@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Runtime.InteropServices;
 using Pinyon.Store.Entries;
 
 namespace Pinyon.Store;
@@ -17,24 +19,22 @@ internal sealed class UncommittedEntry : IDisposable
 
     private readonly byte[] _key;
     private readonly ulong _hash;
-    private readonly SegmentMemory[] _segments;
+    private readonly ValueMemory _value;
     private readonly uint _entry;
     private IValueOwner? _owner;
-    private int _segmentIndex;
-    private int _segmentOffset;
 
-    internal UncommittedEntry(IValueOwner owner, scoped EntryKey key, uint entry, SegmentMemory[] segments, long length)
+    internal UncommittedEntry(IValueOwner owner, scoped EntryKey key, uint entry, ValueMemory value)
     {
         _owner = owner;
         _key = key.Bytes.ToArray();
         _hash = key.Hash;
         _entry = entry;
-        _segments = segments;
-        Length = length;
+        _value = value;
+        Unwritten = value.Bytes;
     }
 
     /// <summary>The total length of the value, in bytes.</summary>
-    public long Length { get; }
+    public long Length => _value.Bytes.Length;
 
     /// <summary>
     /// The part of <see cref="Length"/> that is not written, so that the committed value can grow in place. It must be
@@ -43,7 +43,13 @@ internal sealed class UncommittedEntry : IDisposable
     public int SpareBytes { get; set; }
 
     /// <summary>The number of value bytes that have been written so far.</summary>
-    public long BytesWritten { get; private set; }
+    public long BytesWritten => Length - Unwritten.Length;
+
+    /// <summary>The bytes that have been written so far.</summary>
+    public ReadOnlySequence<byte> Written => _value.Bytes.Slice(0, BytesWritten);
+
+    /// <summary>The writable memory for the rest of the value.</summary>
+    public ReadOnlySequence<byte> Unwritten { get; private set; }
 
     internal EntryKey HashedKey => new(_key, _hash);
 
@@ -59,22 +65,14 @@ internal sealed class UncommittedEntry : IDisposable
     public Memory<byte> GetMemory()
     {
         _ = Owner;
-        return BytesWritten == Length ? Memory<byte>.Empty : _segments[_segmentIndex].Memory[_segmentOffset..];
+        return MemoryMarshal.AsMemory(Unwritten.First);
     }
 
-    /// <summary>
-    /// Records that <paramref name="count"/> bytes were written to the buffer returned by <see cref="GetMemory"/>.
-    /// </summary>
-    /// <param name="count">The number of bytes written. Must not exceed the length of that buffer.</param>
+    /// <summary>Records that the first <paramref name="count"/> bytes of <see cref="Unwritten"/> are written.</summary>
     public void Advance(int count)
     {
-        ArgumentOutOfRangeException.ThrowIfNegative(count);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(count, GetMemory().Length);
-        BytesWritten += count;
-        _segmentOffset += count;
-        if (BytesWritten == Length || _segmentOffset < _segments[_segmentIndex].Memory.Length) return;
-        _segmentIndex++;
-        _segmentOffset = 0;
+        _ = Owner;
+        Unwritten = Unwritten.Slice(count);
     }
 
     /// <summary>
@@ -94,18 +92,20 @@ internal sealed class UncommittedEntry : IDisposable
         }
     }
 
+    /// <inheritdoc cref="Append(ReadOnlySpan{byte})"/>
+    public void Append(in ReadOnlySequence<byte> bytes)
+    {
+        foreach (ReadOnlyMemory<byte> segment in bytes) Append(segment.Span);
+    }
+
     /// <summary>Replaces bytes that have already been written.</summary>
     public void Overwrite(int offset, scoped ReadOnlySpan<byte> bytes)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(offset, BytesWritten - bytes.Length);
-        for (int i = 0; !bytes.IsEmpty; i++)
+        foreach (ReadOnlyMemory<byte> segment in _value.Bytes.Slice(offset, bytes.Length))
         {
-            Span<byte> segment = _segments[i].GetSpan();
-            int skipped = Math.Min(offset, segment.Length);
-            int count = Math.Min(segment.Length - skipped, bytes.Length);
-            bytes[..count].CopyTo(segment[skipped..]);
-            offset -= skipped;
-            bytes = bytes[count..];
+            bytes[..segment.Length].CopyTo(MemoryMarshal.AsMemory(segment).Span);
+            bytes = bytes[segment.Length..];
         }
     }
 
@@ -125,7 +125,7 @@ internal sealed class UncommittedEntry : IDisposable
     internal IValueOwner? Close()
     {
         IValueOwner? owner = Interlocked.Exchange(ref _owner, null);
-        if (owner is not null) Array.ForEach(_segments, segment => ((IDisposable)segment).Dispose());
+        _value.Dispose();
         return owner;
     }
 }

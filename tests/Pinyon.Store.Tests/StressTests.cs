@@ -104,7 +104,7 @@ public sealed class StressTests
         for (int round = 0; round < 3; round++)
         {
             int length = 0;
-            foreach (ReadOnlyMemory<byte> segment in pin.Segments)
+            foreach (ReadOnlyMemory<byte> segment in pin.Bytes)
             {
                 segment.Span.CopyTo(buffer.AsSpan(length));
                 length += segment.Length;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.Peering.Connections.Sockets;
 
 namespace Pinyon.Peering.Connections;
 
@@ -20,6 +21,7 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     private byte[] _currentBlock;
     private int _frameStart; // The offset of the frame that is being added.
     private int _end;
+    private int _sentBytes; // The bytes at the start of the only block that AddAndSend has sent.
 
     public FrameBuffer() => _currentBlock = _firstBlock;
 
@@ -30,7 +32,7 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
 
     /// <summary>Gets the bytes that have been written to the block with the given index.</summary>
     public ReadOnlyMemory<byte> this[int block] =>
-        block < _fullBlocks.Count ? _fullBlocks[block] : _currentBlock.AsMemory(0, _end);
+        block < _fullBlocks.Count ? _fullBlocks[block] : _currentBlock.AsMemory(_sentBytes.._end);
 
     /// <summary>Encodes a message and appends it as one frame.</summary>
     /// <param name="requestId">The ID of the request that the frame belongs to.</param>
@@ -68,6 +70,28 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     }
 
     /// <summary>
+    /// Appends the last frame of a write, and offers the socket all frames at once. Only the part of
+    /// <paramref name="data"/> that the socket refuses is copied.
+    /// </summary>
+    /// <returns>The number of bytes that were sent.</returns>
+    public int AddAndSend(FrameHeader header, in ReadOnlySequence<byte> data, PeerSocketStream socket)
+    {
+        // Nothing may fail once a part of the frame has been sent, so the space is made first.
+        _frameStart = _end;
+        int frameLength = FrameHeader.HeaderLength + (int)header.Length;
+        EnsureCapacity(frameLength);
+        header.Write(_currentBlock.AsSpan(_end));
+        int dataStart = _end + FrameHeader.HeaderLength;
+        _sentBytes = BlockCount == 1 ? socket.TrySend(_currentBlock.AsSpan(0, dataStart), data) : 0;
+
+        int sentData = Math.Max(_sentBytes - dataStart, 0);
+        data.Slice(sentData).CopyTo(_currentBlock.AsSpan(dataStart + sentData));
+        _end += frameLength;
+        Length += frameLength;
+        return _sentBytes;
+    }
+
+    /// <summary>
     /// Removes all frames and returns the rented blocks to the pool. Called after the frames have been sent.
     /// </summary>
     public void Clear()
@@ -78,6 +102,7 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
         _currentBlock = _firstBlock;
         _frameStart = 0;
         _end = 0;
+        _sentBytes = 0;
         Length = 0;
     }
 

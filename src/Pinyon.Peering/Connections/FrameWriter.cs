@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Runtime.CompilerServices;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
+using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Transfers;
 
 namespace Pinyon.Peering.Connections;
@@ -22,7 +23,8 @@ namespace Pinyon.Peering.Connections;
 /// reading.
 /// </param>
 /// <param name="time">The clock for the write timeout.</param>
-internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) : IFlushable, IThreadPoolWorkItem
+internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
+    : IFlushable, IThreadPoolWorkItem, IByteSink
 {
     /// <summary>
     /// The timeout for one socket write of up to <see cref="MaxWriteBytes"/> bytes. It expires when the other side
@@ -53,6 +55,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     private readonly Dictionary<uint, OutgoingTransfer> _transfers = [];
     private bool _isClosed;
     private long? _lastDataAt;
+    private uint _dataId; // The ID of the transfer whose data frame is being added.
     private FrameBuffer _queued = new();
     private FrameBuffer _sending = new();
     private Stream? _stream;
@@ -237,6 +240,14 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         Flush();
     }
 
+    /// <summary>Sends one data frame from the memory of its value. The transfer calls it under the lock.</summary>
+    int IByteSink.Send(in ReadOnlySequence<byte> bytes)
+    {
+        var header = new FrameHeader((uint)bytes.Length, _dataId, FrameType.Data);
+        BytesSent += _sending.AddAndSend(header, bytes, (PeerSocketStream)_stream!);
+        return (int)bytes.Length;
+    }
+
     // Returns whether the caller, which has just added a frame, must start sending.
     private bool TryBeginSendingLocked(FrameType type)
     {
@@ -324,11 +335,13 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     private OutgoingTransfer? AddDataFrameLocked()
     {
         if (!_flow.TryTake(MaxDataBytes, out uint id, out int count)) return null;
+        _dataId = id;
         OutgoingTransfer transfer = _transfers[id];
         _lastDataAt = time.GetTimestamp();
         try
         {
-            _sending.TryAdd(id, FrameType.Data, (transfer, count), CopyData, MaxDataBytes);
+            bool isSent = _stream is PeerSocketStream && transfer.TrySendTo(this, count);
+            if (!isSent) _sending.TryAdd(id, FrameType.Data, (transfer, count), CopyData, MaxDataBytes);
             return transfer.UnsentBytes == 0 ? RemoveTransferLocked(id) : null;
         }
         catch (Exception error)

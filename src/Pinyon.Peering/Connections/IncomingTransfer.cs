@@ -6,7 +6,8 @@ namespace Pinyon.Peering.Connections;
 
 /// <summary>
 /// A large message that is being received, as a stream over its body. The connection's I/O thread adds bytes, and
-/// one consumer reads them. Reading grants the sender more credit.
+/// one consumer reads them. Reading grants the sender more credit. Bytes go straight to the memory of a waiting read,
+/// and are queued only while no read waits.
 /// </summary>
 internal sealed class IncomingTransfer : ValueStream
 {
@@ -42,6 +43,7 @@ internal sealed class IncomingTransfer : ValueStream
     private long _positionAtTimeout;
     private int _earlyBytes;
     private Waiter? _waiter;
+    private Memory<byte> _unfilled; // The rest of the current read's memory. If there is any, the queue is empty.
     private PeerException? _failure;
 
     public IncomingTransfer(Multiplexer connection, uint id, TransferStart start)
@@ -129,18 +131,25 @@ internal sealed class IncomingTransfer : ValueStream
     /// <summary>Adds the bytes of a data frame. Returns false if they exceed the sender's credit.</summary>
     public bool TryAppend(ReadOnlySpan<byte> data)
     {
-        Waiter? waiter;
-        using (_lock.Enter())
+        // A consumer on this thread starts its next read as soon as it is woken, and so gets the rest of the frame.
+        while (!data.IsEmpty)
         {
-            if (_failure is not null) return true;
-            if (!_flow.TryReceive(data.Length)) return false;
-            _bytes.Write(data);
-            waiter = _waiter;
-            if (waiter is null || waiter.Bytes > _flow.BufferedBytes) return true;
-            _waiter = null;
+            Waiter? waiter;
+            using (_lock.Enter())
+            {
+                if (_failure is not null) return true;
+                int count = _unfilled.IsEmpty ? data.Length : Math.Min(_unfilled.Length, data.Length);
+                if (!_flow.TryReceive(count)) return false;
+                WriteLocked(data[..count]);
+                data = data[count..];
+                waiter = _waiter;
+                if (waiter is null || waiter.Bytes > _flow.BufferedBytes) continue;
+                _waiter = null;
+            }
+
+            waiter.TrySetResult();
         }
 
-        waiter.TrySetResult();
         return true;
     }
 
@@ -235,19 +244,50 @@ internal sealed class IncomingTransfer : ValueStream
 
     private async ValueTask<int> TakeAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
-        await WaitForAsync(Math.Min(destination.Length, MinProgressBytes), cancellationToken);
-        int count;
-        int credit;
+        cancellationToken.ThrowIfCancellationRequested();
         using (_lock.Enter())
         {
             if (_failure is not null) throw _failure;
-            count = (int)Math.Min(destination.Length, _flow.BufferedBytes);
-            _bytes.Read(destination.Span[..count]);
-            credit = _flow.Consume(count, GetWindowForSpeed(_flow.ConsumedBytes + count));
+            int queuedBytes = (int)Math.Min(destination.Length, _flow.BufferedBytes);
+            _bytes.Read(destination.Span[..queuedBytes]);
+            _unfilled = destination[queuedBytes..];
         }
 
+        int count;
+        int credit;
+        try
+        {
+            await WaitForAsync(Math.Min(destination.Length, MinProgressBytes), cancellationToken);
+        }
+        catch (OperationCanceledException)
+        {
+            // The bytes that have arrived are returned, because a later read would otherwise skip them.
+        }
+        finally
+        {
+            using (_lock.Enter())
+            {
+                count = destination.Length - _unfilled.Length;
+                _unfilled = default;
+                credit = _failure is null ? _flow.Consume(count, GetWindowForSpeed(_flow.ConsumedBytes + count)) : 0;
+            }
+        }
+
+        if (count == 0) throw new OperationCanceledException(cancellationToken);
         OnProgress(credit);
         return count;
+    }
+
+    private void WriteLocked(ReadOnlySpan<byte> data)
+    {
+        if (_unfilled.IsEmpty)
+        {
+            _bytes.Write(data);
+            return;
+        }
+
+        data.CopyTo(_unfilled.Span);
+        _unfilled = _unfilled[data.Length..];
     }
 
     private async ValueTask WaitForAsync(int bytes, CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Values;
@@ -6,8 +7,8 @@ using Pinyon.Values;
 namespace Pinyon.Peering.Transfers;
 
 /// <summary>
-/// A large message that is being sent. Its values stay in the caller's memory or in the store, and are copied only
-/// into each data frame. Not thread-safe.
+/// A large message that is being sent. Its values stay in the caller's memory or in the store, and are at most
+/// copied into each data frame. Not thread-safe.
 /// </summary>
 internal sealed class OutgoingTransfer
 {
@@ -82,8 +83,28 @@ internal sealed class OutgoingTransfer
         Memory<byte> free = frame.GetMemory(count)[..count];
         while (!free.IsEmpty) free = free[Read(free)..];
         frame.Advance(count);
-        UnsentBytes -= count;
-        OnProgress?.Invoke();
+        OnSent(count);
+    }
+
+    /// <summary>
+    /// Offers the next <paramref name="count"/> bytes to a sink that takes all of them. Returns false, and offers
+    /// nothing, unless they are all in one array or in the pinned memory of the store.
+    /// </summary>
+    public bool TrySendTo(IByteSink frame, int count)
+    {
+        if (_current.IsEmpty && !_values.TryDequeue(out _current))
+        {
+            if (_stream!.SendTo(frame, count) == 0) return false;
+        }
+        else
+        {
+            if (_current.Length < count || !MemoryMarshal.TryGetArray(_current, out _)) return false;
+            frame.Send(new ReadOnlySequence<byte>(_current[..count]));
+            _current = _current[count..];
+        }
+
+        OnSent(count);
+        return true;
     }
 
     /// <summary>Completes <see cref="Ended"/>. The caller must hold no lock.</summary>
@@ -91,6 +112,12 @@ internal sealed class OutgoingTransfer
     {
         if (Error is { } error) OnFailed?.Invoke(error);
         _ended.TrySetResult();
+    }
+
+    private void OnSent(int count)
+    {
+        UnsentBytes -= count;
+        OnProgress?.Invoke();
     }
 
     private int Read(Memory<byte> destination)

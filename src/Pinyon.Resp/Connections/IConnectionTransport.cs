@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net;
 
 namespace Pinyon.Resp.Connections;
@@ -28,6 +29,9 @@ internal interface IConnectionTransport : IDisposable
     /// call must start with the bytes that were not sent.
     /// </summary>
     int Send(ReadOnlySpan<byte> bytes);
+
+    /// <summary>Sends a head and a value together, or returns 0 if the transport needs the value in its buffer.</summary>
+    int SendSegments(ReadOnlySpan<byte> head, in ReadOnlySequence<byte> value) => 0;
 
     /// <summary>
     /// Returns true if the connection should wait for its signal before it sends, because the transport first runs

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net;
 using System.Runtime.CompilerServices;
 using Pinyon.Reports;
@@ -23,7 +24,7 @@ namespace Pinyon.Resp.Connections;
 /// <see cref="ByteBuffer.MaxUncountedBytes"/>.
 /// </para>
 /// </remarks>
-internal sealed class RespConnection : IDisposable
+internal sealed class RespConnection : IByteSink, IDisposable
 {
     /// <summary>The size of the replies after which they are sent although more commands have arrived.</summary>
     public const int FlushBytes = 24 << 10;
@@ -234,6 +235,18 @@ internal sealed class RespConnection : IDisposable
         if (IsClosed) throw new OperationCanceledException(Closed);
     }
 
+    /// <inheritdoc/>
+    /// <remarks>Only a command that may call <see cref="FlushAsync"/> may call this method.</remarks>
+    public int Send(in ReadOnlySequence<byte> bytes)
+    {
+        if (Session.HoldsLocks || _dispatcher.DropMutedReply() || IsClosed) return 0;
+        FlushCount++;
+        int headLength = Output.Length;
+        int sent = Transport.SendSegments(Output.WrittenSpan, bytes);
+        if (sent > 0) OnSent(sent);
+        return Math.Max(sent - headLength, 0);
+    }
+
     /// <inheritdoc cref="RespSession.TrimOutput"/>
     public void TrimOutput()
     {
@@ -437,11 +450,16 @@ internal sealed class RespConnection : IDisposable
             int sent = Transport.Send(Output.WrittenSpan);
             if (sent == IConnectionTransport.Ended) Close();
             if (sent <= 0) return;
-            BytesSent += sent;
-            _disconnect.OnProgress();
-            EndStall();
-            Output.Buffer.Consume(sent);
+            OnSent(sent);
         }
+    }
+
+    private void OnSent(int count)
+    {
+        BytesSent += count;
+        _disconnect.OnProgress();
+        EndStall();
+        Output.Buffer.Consume(Math.Min(count, Output.Length));
     }
 
     /// <summary>Reads once from the transport. Returns true if bytes arrived or the input has just ended.</summary>

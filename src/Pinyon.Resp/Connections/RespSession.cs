@@ -112,6 +112,9 @@ internal sealed class RespSession
     /// <summary>The memory of the commands that are completing asynchronously.</summary>
     public CommandMemory Memory => _connection.Memory;
 
+    /// <summary>Sends the connection's output, and then bytes that are not copied into it.</summary>
+    public IByteSink Sink => _connection;
+
     /// <summary>A token that is cancelled when the connection is closed.</summary>
     public CancellationToken Closed => _connection.Closed;
 

@@ -15,6 +15,9 @@ internal static class ValueReplies
     /// <summary>Replaces <see cref="ChunkBytes"/> while memory is plentiful, which saves socket writes.</summary>
     private const int LargeChunkBytes = ByteBuffer.MaxMediumBytes - 64;
 
+    /// <summary>The most bytes that one system call sends from the store.</summary>
+    private const int MaxDirectBytes = 1 << 20;
+
     private const int MinChunkBytes = ChunkBytes - RespConnection.FlushBytes;
 
     /// <summary>Writes a value, nil or an error, and disposes the outcome's stream.</summary>
@@ -99,6 +102,10 @@ internal static class ValueReplies
         await CopyAsync(pipeline.Session, value, output);
         while (stream is not null && stream.Position < stream.Length)
         {
+            // The end of the value is copied, so that it shares a socket write with the replies after it.
+            int directBytes = (int)Math.Min(stream.Length - stream.Position - 1, MaxDirectBytes);
+            if (directBytes >= LargeChunkBytes && stream.SendTo(pipeline.Session.Sink, directBytes) > 0) continue;
+
             int length = await MakeRoomAsync(pipeline.Session, output);
             int largeLength = LargeChunkBytes - output.Length;
             bool mayGrow = largeLength > length && pipeline.Session.Server.HasSpareMemory();

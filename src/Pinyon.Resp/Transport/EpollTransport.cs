@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
 using Pinyon.Resp.Connections;
@@ -33,6 +34,9 @@ internal sealed class EpollTransport(Socket socket, IoThread thread) : IConnecti
     public int Receive(Span<byte> buffer) => _socket.Receive(buffer);
 
     public int Send(ReadOnlySpan<byte> bytes) => _socket.Send(bytes);
+
+    public int SendSegments(ReadOnlySpan<byte> head, in ReadOnlySequence<byte> value) =>
+        _socket.SendSegments(head, value);
 
     // Replies that are sent in a burst cost less than scattered ones, because their receiver is woken less often.
     public bool TryDeferSend()

@@ -104,7 +104,7 @@ internal sealed class SdcsApi(
 
     private async Task GetAsync(HttpContext context, CacheKey key)
     {
-        using ValueBuffer buffer = streaming.CreateBuffer();
+        using var buffer = new ValueBuffer();
         if (await group.GetAsync(key, load: true, buffer, context.RequestAborted) is { } entry)
         {
             await using Stream? stream = entry.Stream;

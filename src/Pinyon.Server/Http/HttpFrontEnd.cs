@@ -54,7 +54,7 @@ internal sealed partial class HttpFrontEnd(
             if (grant.IsAuthenticated) permit?.MarkAuthenticated();
             using CancellationTokenRegistration withdrawal = grant.AbortIfWithdrawn(context);
             HttpRoute route = FindRoute(context.Request, target);
-            if (MustLeaveIoThread(route, context.Request.ContentLength, hasBody)) await IoThread.LeaveAsync();
+            if (MustLeaveIoThread(route, context.Request, hasBody)) await IoThread.LeaveAsync();
             await InvokeAsync(route, context, KeyPathParser.GetPath(target), grant, ref client);
         }
         catch (Exception exception)
@@ -105,10 +105,15 @@ internal sealed partial class HttpFrontEnd(
             : route.Handler(context, path[route.Path.Length..], grant);
     }
 
-    // A chunked body can have any length.
-    private static bool MustLeaveIoThread(HttpRoute route, long? contentLength, bool hasBody) => route.IsBrief
-        ? hasBody && IoThreadLimits.MustLeaveToCopy(contentLength ?? long.MaxValue)
-        : IoThread.IsInUse;
+    private static bool MustLeaveIoThread(HttpRoute route, HttpRequest request, bool hasBody)
+    {
+        if (!route.IsBrief) return IoThread.IsInUse;
+        if (!hasBody) return false;
+
+        // A chunked body can have any length. Only the handler of a PUT decides itself whether to leave for a copy.
+        bool isCopied = request.IsHttps || !HttpMethods.IsPut(request.Method);
+        return IoThreadLimits.MustLeaveToTransfer(request.ContentLength ?? long.MaxValue, isCopied);
+    }
 
     private static bool IsRead(HttpRequest request) =>
         HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method);

@@ -7,10 +7,17 @@ namespace Pinyon.Server.Http;
 internal static class IoThreadLimits
 {
     private const int MaxCopiedBytes = 256 << 10;
+    private const int MaxTransferredBytes = 2 << 20;
     private const int MaxParsedBytes = 32 << 10;
 
     /// <summary>Returns whether the caller must leave its thread before it copies that many bytes.</summary>
     public static bool MustLeaveToCopy(long bytes) => bytes > MaxCopiedBytes && IoThread.IsInUse;
+
+    /// <summary>Returns whether the caller must leave its thread before it sends or receives that many bytes.</summary>
+    /// <param name="bytes">The length of the body.</param>
+    /// <param name="isCopied">False if the socket reads or writes the body's own memory.</param>
+    public static bool MustLeaveToTransfer(long bytes, bool isCopied) =>
+        bytes > (isCopied ? MaxCopiedBytes : MaxTransferredBytes) && IoThread.IsInUse;
 
     /// <summary>Returns whether the caller must leave its thread before it parses or encodes that many bytes.</summary>
     public static bool MustLeaveToParse(long bytes) => bytes > MaxParsedBytes && IoThread.IsInUse;

@@ -10,6 +10,9 @@ internal sealed class ByteQuota(long maxBytes)
 {
     private long _acquiredBytes;
 
+    /// <summary>Returns whether half of the quota would stay free after a request.</summary>
+    public bool HasSpare(long bytes) => Volatile.Read(ref _acquiredBytes) + bytes <= maxBytes / 2;
+
     public bool TryAcquire(long bytes)
     {
         long acquired = Interlocked.Add(ref _acquiredBytes, bytes);

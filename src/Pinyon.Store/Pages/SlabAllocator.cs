@@ -21,10 +21,11 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     //        └────────┴──────────┴──────────┴──────────┴──
     //                   120 B      full       24 B
     //
-    // Each size class has a list of its pages with a free block. A page that becomes empty leaves its size class. A
-    // limited number of empty pages stay warm, which means that they retain their physical memory. Other empty pages
-    // release their memory to the operating system. The page limit applies to used and warm pages together, because
-    // both occupy physical memory.
+    // Each size class has a list of its pages with a free block. A page that becomes empty leaves its size class, and
+    // stays warm, which means that it retains its physical memory: the next large value would otherwise cause a page
+    // fault for each 4 KB. Beyond a reserve, a warm page releases its memory to the operating system when it has been
+    // unused from one tick to the next. The page limit applies to used and warm pages together, because both occupy
+    // physical memory.
     //
     // The allocator never evicts. SpaceReclaimer computes the pages that a write needs, and evicts entries before the
     // write allocates.
@@ -33,6 +34,10 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     // compacts when it needs a page and none is left, or earlier if more than 1/32 of the bytes in used pages are free.
     private const int MinWarmPages = 16;
     private const int WarmPagesDivisor = 16;
+
+    /// <summary>The most warm pages beyond the reserve. It bounds the time for which a tick holds the lock.</summary>
+    private const int MaxExtraWarmPages = 512;
+
     private const int FragmentationDivisor = 32;
     private const int MinFragmentedBytes = 1 << 20;
 
@@ -44,6 +49,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     private int _maxPages = maxPages;
     private long _freeBytes;
     private int _firstWarmPage;
+    private int _fewestWarmPages; // The lowest value of WarmPages since the last tick.
     // The page that is being compacted, or 0. Blocks that are freed in this page are not allocated again.
     private int _compactingPage;
 
@@ -73,6 +79,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         && _freeBytes > (long)PagesInUse * classes.PageBytes / FragmentationDivisor
         && FindMostFragmentedClass() >= 0;
 
+    private int ReservedWarmPages => Math.Max(MinWarmPages, _maxPages / WarmPagesDivisor);
+
     public int GetFreeBlockCount(int sizeClass) => _classes[sizeClass].FreeBlocks;
 
     public int GetPageCount(int sizeClass) => _classes[sizeClass].PageCount;
@@ -96,6 +104,14 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     /// Raises the allocator's page limit by <paramref name="pages"/>, undoing <see cref="TryReservePages"/>.
     /// </summary>
     public void UnreservePages(int pages) => _maxPages += pages;
+
+    /// <summary>Releases the warm pages beyond the reserve that no write has needed since the previous call.</summary>
+    public void ReleaseUnusedPages()
+    {
+        int unusedPages = Math.Min(_fewestWarmPages - ReservedWarmPages, MaxExtraWarmPages);
+        for (int i = 0; i < unusedPages; i++) source.Region.Return(PopWarm());
+        _fewestWarmPages = WarmPages;
+    }
 
     /// <summary>
     /// Allocates a block of the given size class and returns its reference. The class must have a free block, or a page
@@ -320,7 +336,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         AdjustFreeBlocks(sizeClass, -classes.GetBlocksPerPage(sizeClass));
         _classes[sizeClass].PageCount--;
         PagesInUse--;
-        if (WarmPages >= Math.Max(MinWarmPages, _maxPages / WarmPagesDivisor))
+        if (WarmPages >= ReservedWarmPages + MaxExtraWarmPages)
         {
             source.Region.Return(pageNumber);
             return;
@@ -338,6 +354,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         Invariant.Assert(page.UsedBlocks == 0, "A warm page is empty.");
         _firstWarmPage = page.Next;
         WarmPages--;
+        _fewestWarmPages = Math.Min(_fewestWarmPages, WarmPages);
         return pageNumber;
     }
 

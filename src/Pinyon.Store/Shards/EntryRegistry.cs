@@ -389,13 +389,14 @@ internal sealed unsafe class EntryRegistry : IDisposable
 
     /// <summary>
     /// Advances the timer wheel to <paramref name="now"/> and removes expired entries. Also decays the hot key
-    /// counters.
+    /// counters, and releases unused pages.
     /// </summary>
     /// <returns>The number of timer wheel steps taken, at most <paramref name="maxWork"/>.</returns>
     public int RemoveExpired(long now, int maxWork)
     {
         ThrowIfClosed();
         HotKeys.Decay(now);
+        Allocator.ReleaseUnusedPages();
         MaintenanceTime = now;
         int work = 0;
         for (; work < maxWork && Wheel.Advance(now, out uint fired); work++)

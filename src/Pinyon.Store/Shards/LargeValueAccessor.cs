@@ -53,8 +53,7 @@ internal sealed class LargeValueAccessor(
             if (status is not BeginWriteStatus.Started) return status;
             try
             {
-                SegmentMemory[] segments = SegmentMemory.GetSegments(registry.Memory, entry);
-                uncommitted = new UncommittedEntry(this, key, entry, segments, length);
+                uncommitted = new UncommittedEntry(this, key, entry, new ValueMemory(registry.Memory, entry));
                 return BeginWriteStatus.Started;
             }
             catch
@@ -125,7 +124,7 @@ internal sealed class LargeValueAccessor(
                 if (entry == 0) return false;
 
                 EntryInfo info = registry.Memory.ReadInfo(entry, registry.Memory.ReadShape(entry));
-                pin = new EntryPin(this, entry, SegmentMemory.GetSegments(registry.Memory, entry), in info);
+                pin = new EntryPin(this, entry, new ValueMemory(registry.Memory, entry), in info);
                 return true;
             }
             catch when (entry != 0)

@@ -184,7 +184,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         Array.ForEach(pins, pin => pin.Dispose());
         store.Statistics.HeldBytes.ShouldBe(0);
         store.CheckConsistency().ShouldBeEmpty();
-        Should.Throw<ObjectDisposedException>(() => removed.Segments[0].Span[0]);
+        Should.Throw<ObjectDisposedException>(() => removed.Bytes.FirstSpan[0]);
     }
 
     [Fact]
@@ -286,7 +286,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         return bytes;
     }
 
-    private static byte[] Join(EntryPin pin) => [.. pin.Segments.SelectMany(segment => segment.ToArray())];
+    private static byte[] Join(EntryPin pin) => pin.Bytes.ToArray();
 
     private static UncommittedEntry Begin(EntryStore store, string key, long length)
     {

@@ -93,6 +93,6 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
     {
         if (!store.TryPin(new EntryKey(Name.Bytes()), now, out EntryPin? pinned)) return null;
         using EntryPin pin = pinned;
-        return System.Text.Encoding.UTF8.GetString([.. pin.Segments.SelectMany(segment => segment.ToArray())]);
+        return System.Text.Encoding.UTF8.GetString(System.Buffers.BuffersExtensions.ToArray(pin.Bytes));
     }
 }

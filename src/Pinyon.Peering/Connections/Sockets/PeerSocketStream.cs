@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net.Sockets;
 using System.Threading.Tasks.Sources;
 
@@ -133,6 +134,14 @@ internal sealed class PeerSocketStream : Stream, ISocketListener, IValueTaskSour
         PendingWrite write = _write = new PendingWrite { Bytes = buffer };
         thread.Post(static stream => ((PeerSocketStream)stream!).OnReady(SocketEvents.Writable), this);
         return new(write.Task);
+    }
+
+    /// <summary>Sends what the socket accepts now of a head and its data. A later write reports a failure.</summary>
+    /// <returns>The number of bytes sent, which is always 0 on other platforms than Linux.</returns>
+    public int TrySend(ReadOnlySpan<byte> head, in ReadOnlySequence<byte> data)
+    {
+        Invariant.Assert(_write is null, "A socket has one write at a time.");
+        return OperatingSystem.IsLinux() ? Math.Max(VectoredIo.Send(_socket.SafeHandle, head, data), 0) : 0;
     }
 
     public override void Write(ReadOnlySpan<byte> buffer)

@@ -1,10 +1,12 @@
 using System.Buffers;
+using Pinyon.Operations;
 
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// An HTTP request body in a pooled buffer. Disposing the body releases its part of the memory budget for all request
-/// bodies, and leaves the buffer to the garbage collector unless <see cref="Recycle()"/> has been called.
+/// An HTTP request body in a pooled buffer, or in the store. Disposing the body releases its part of the memory budget
+/// for all request bodies, and leaves the buffer to the garbage collector unless <see cref="Recycle()"/> has been
+/// called. A body in the store has the same reservation, so that it can move to a buffer without waiting.
 /// </summary>
 /// <remarks>
 /// A pooled buffer has one owner, and returns to its pool only after a success. A write that has returned its result no
@@ -28,7 +30,20 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     /// <summary>The size limit of this body, in bytes.</summary>
     public int MaxBytes => maxBytes;
 
-    public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
+    /// <summary>Returns store memory for a buffer of the given size, or null. Null if the body is no value.</summary>
+    public Func<int, UncommittedValue?>? TryReserveValue { private get; init; }
+
+    /// <summary>The body if it is in the store, and otherwise null.</summary>
+    public UncommittedValue? Value { get; private set; }
+
+    /// <summary>The number of bytes that have arrived.</summary>
+    public int Length => _length;
+
+    /// <summary>The body, or nothing if it is in <see cref="Value"/>.</summary>
+    public Memory<byte> Bytes => Value is null ? _buffer.AsMemory(0, _length) : default;
+
+    /// <summary>The writable memory for the next bytes. <see cref="Advance"/> records their arrival.</summary>
+    public ReadOnlySequence<byte> Free => Value?.Entry.Unwritten ?? new(_buffer, _length, _capacity - _length);
 
     /// <summary>Whether the buffer must grow before more bytes can be appended.</summary>
     public bool IsFull => _length == _capacity;
@@ -37,9 +52,23 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     public ReadOnlySequence<byte> Append(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> next = bytes.Slice(0, Math.Min(bytes.Length, _capacity - _length));
-        next.CopyTo(_buffer.AsSpan(_length));
+        if (Value is null) next.CopyTo(_buffer.AsSpan(_length));
+        else Value.Entry.Append(next);
         _length += (int)next.Length;
         return bytes.Slice(next.End);
+    }
+
+    public void Advance(int count)
+    {
+        Value?.Entry.Advance(count);
+        _length += count;
+    }
+
+    /// <summary>Moves the body from the store to a buffer.</summary>
+    public void LeaveStore()
+    {
+        if (Value is not null) _buffer = Value.MoveTo(reader.Rent(_capacity));
+        Value = null;
     }
 
     /// <summary>
@@ -92,6 +121,7 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     public void Dispose()
     {
         TakeBuffer();
+        Value?.Dispose();
         ReleaseGrowthBytes();
         Reservation?.Dispose();
     }
@@ -116,8 +146,10 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
         if (size <= _buffer.Length) return;
 
         byte[] smaller = _buffer;
-        _buffer = reader.Rent(size);
-        smaller.AsSpan(0, _length).CopyTo(_buffer);
+        Value = TryReserveValue?.Invoke(size);
+        _buffer = Value is null ? reader.Rent(size) : [];
+        if (Value is null) smaller.AsSpan(0, _length).CopyTo(_buffer);
+        else Value.Entry.Append(smaller.AsSpan(0, _length));
         Return(smaller);
     }
 

@@ -3,6 +3,8 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
 using Pinyon.Configuration;
+using Pinyon.Operations;
+using Pinyon.Server.Http.Transport;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -26,6 +28,9 @@ internal sealed class RequestBodyReader(
 
     /// <summary>How long a request waits for memory before it fails with 503.</summary>
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long a body may arrive in the store, where other transfers may be waiting for its memory.</summary>
+    public static readonly TimeSpan MaxTimeInStore = TimeSpan.FromMilliseconds(500);
 
     private const int InitialBufferSize = 4 << 10;
 
@@ -78,7 +83,9 @@ internal sealed class RequestBodyReader(
     /// True to time out early if the client stalls while other bodies wait for its memory. The timeout can fire late,
     /// so this is safe only if no later request uses the same body reader.
     /// </param>
-    public async ValueTask<RequestBody> ReadUpToAsync(HttpContext context, int limit, bool yieldsWhenStalled)
+    /// <param name="tryReserveValue">See <see cref="RequestBody.TryReserveValue"/>.</param>
+    public async ValueTask<RequestBody> ReadUpToAsync(
+        HttpContext context, int limit, bool yieldsWhenStalled, Func<int, UncommittedValue?>? tryReserveValue = null)
     {
         HttpRequest request = context.Request;
         if (request.ContentLength > limit)
@@ -92,13 +99,13 @@ internal sealed class RequestBodyReader(
                 $"The body's encoding is {encoding}; send it without one.", StatusCodes.Status415UnsupportedMediaType);
         }
 
-        var body = new RequestBody(this, limit);
+        var body = new RequestBody(this, limit) { TryReserveValue = tryReserveValue };
         try
         {
             await FillAsync(context, body, yieldsWhenStalled);
             var permit = context.Features.Get<ClientConnectionLimiter.Permit>();
             permit?.MarkActive();
-            permit?.BodyBytes = body.Bytes.Length;
+            permit?.BodyBytes = body.Length;
             return body;
         }
         catch (IOException exception) when (exception is not (BadHttpRequestException or ConnectionResetException))
@@ -169,6 +176,9 @@ internal sealed class RequestBodyReader(
     private async ValueTask FillAsync(HttpContext context, RequestBody body, bool yieldsWhenStalled)
     {
         PipeReader input = context.Request.BodyReader;
+        long? length = context.Request.ContentLength;
+        SocketPipeReader? socket =
+            length > AlwaysAcceptedBytes ? IoThreadConnection.OfPlainRequest(context)?.Reader : null;
         long startTimestamp = time.GetTimestamp();
         ITimer? timer = null; // Created on demand: most bodies arrive together with their headers and need no timeout.
         try
@@ -176,12 +186,14 @@ internal sealed class RequestBodyReader(
             ReadResult read;
             do
             {
+                // 1. Wait for bytes. The socket receives them into the body, if that has free space.
+                socket?.Destination = body.Free;
                 ValueTask<ReadResult> next = input.ReadAsync(context.RequestAborted);
                 if (!next.IsCompleted)
                 {
                     timer ??= time.CreateTimer(CancelRead, input, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-                    TimeSpan remaining =
-                        TransferTimeout.ForSize(body.Bytes.Length) - time.GetElapsedTime(startTimestamp);
+                    TimeSpan timeout = body.Value is null ? TransferTimeout.ForSize(body.Length) : MaxTimeInStore;
+                    TimeSpan remaining = timeout - time.GetElapsedTime(startTimestamp);
                     timer.Change(remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
                     if (yieldsWhenStalled) MarkStalled(body, input);
                 }
@@ -189,13 +201,23 @@ internal sealed class RequestBodyReader(
                 read = await next;
                 try
                 {
+                    // 2. A slow body first leaves the store, and later fails.
                     if (yieldsWhenStalled) body.Reservation?.MarkProgressing();
-                    if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
-                    for (ReadOnlySequence<byte> rest = read.Buffer; !rest.IsEmpty; rest = body.Append(rest))
+                    if (read.IsCanceled && (yieldsWhenStalled || IsOverdue(body, startTimestamp))) throw TooSlow();
+                    ReadOnlySequence<byte> rest = read.Buffer;
+                    if (socket is { IsInDestination: true })
+                    {
+                        body.Advance((int)rest.Length);
+                        rest = default;
+                    }
+
+                    if (read.IsCanceled) body.LeaveStore();
+
+                    // 3. Copy the bytes that are not in the body yet, and enlarge the body for them.
+                    for (; !rest.IsEmpty; rest = body.Append(rest))
                     {
                         if (!body.IsFull) continue;
-                        long? length = context.Request.ContentLength;
-                        int size = GetNextSize(length, body, unreadBytes: rest.Length);
+                        int size = GetNextSize(length, body, unreadBytes: rest.Length + (socket?.Available ?? 0));
                         if (body.TryGrow(size, CountBytes(size, length))) continue;
 
                         // The wait for memory does not count towards the client's upload timeout.
@@ -216,11 +238,16 @@ internal sealed class RequestBodyReader(
         }
         finally
         {
+            socket?.Destination = default;
+
             // Dispose the timer, and wait for its callback if that is running. A late callback could otherwise cancel a
             // read of the next request on this connection.
             if (timer is not null) await timer.DisposeAsync();
         }
     }
+
+    private bool IsOverdue(RequestBody body, long startTimestamp) =>
+        time.GetElapsedTime(startTimestamp) >= TransferTimeout.ForSize(body.Length);
 
     /// <summary>
     /// Returns the size to which a full body buffer grows, so that it can hold at least one more byte. Throws if that
@@ -228,7 +255,7 @@ internal sealed class RequestBodyReader(
     /// </summary>
     private static int GetNextSize(long? contentLength, RequestBody body, long unreadBytes)
     {
-        int length = body.Bytes.Length;
+        int length = body.Length;
         if (length == body.MaxBytes) throw TooLarge(body.MaxBytes);
         if (contentLength is not { } wholeLength || wholeLength <= length)
         {
@@ -266,6 +293,9 @@ internal sealed class RequestBodyReader(
             await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
         body.GrowWithin(reservation, Math.Max((int)(length ?? 0), nextSize));
     }
+
+    private static BadHttpRequestException TooSlow() =>
+        new("The body arrived too slowly.", StatusCodes.Status408RequestTimeout);
 
     private static BadHttpRequestException TooLarge(int limit) =>
         new($"A body has at most {limit} bytes.", StatusCodes.Status413PayloadTooLarge);

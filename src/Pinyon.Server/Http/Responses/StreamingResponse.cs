@@ -4,27 +4,24 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Http.Transport;
 using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Http.Responses;
 
 /// <summary>
-/// Sends values and JSON to HTTP clients in bounded memory. A value of up to 256 KB goes out in one write if its memory
-/// can be reserved. Any other value is streamed in chunks, each only after the client has accepted the previous one.
+/// Sends values and JSON to HTTP clients in bounded memory. A value of up to 64 KB goes out in one write, and
+/// <see cref="ValueBodyWriter"/> writes a longer one.
 /// </summary>
 /// <remarks>
 /// A slow client is disconnected only while other requests wait for memory. <see cref="WriteTimeoutPipe"/> disconnects
 /// a client that has stopped reading.
 /// </remarks>
 /// <param name="time">The clock for the <see cref="TransferTimeout"/>.</param>
-/// <param name="requestMemory">The budget of which the memory for large writes is a part, or null.</param>
-internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? requestMemory = null)
+internal sealed class StreamingResponse(TimeProvider time)
 {
     /// <summary>The bytes that a response may write at once without a reservation.</summary>
     private const int ChunkSize = MemoryBudget.MaxUncountedBytes;
-
-    /// <summary>Writes above <see cref="ChunkSize"/> may use one part in this many of the request memory.</summary>
-    private const int WriteMemoryDivisor = 8;
 
     /// <summary>
     /// The maximum number of concurrent responses that use large chunks and an enlarged socket send buffer. Unread data
@@ -33,10 +30,7 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     /// </summary>
     private const int MaxLargeBufferResponses = 128;
 
-    /// <summary>The length of the longest escaped value that is sent in one write.</summary>
-    private const int MaxEscapedLength = 2 * ValueBuffer.MaxValueLength;
-
-    private const int SmallChunkSize = 16 << 10;
+    private const int SmallChunkSize = ValueBodyWriter.SmallChunkSize;
     private const int LargeSendBuffer = 256 << 10;
 
     private const string JsonContentType = "application/json; charset=utf-8";
@@ -49,14 +43,7 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     private static readonly JsonWriterOptions JsonOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
-    // No response waits for this budget, so slow readers that hold it only make the other responses use small writes.
-    private readonly MemoryBudget _largeWrites =
-        new((requestMemory?.MaxBytes ?? 0) / WriteMemoryDivisor, time, requestMemory);
-
     private int _activeResponses;
-
-    /// <summary>Creates the buffer into which one response's value is read. The caller must dispose it.</summary>
-    public ValueBuffer CreateBuffer() => new(_largeWrites);
 
     /// <summary>
     /// Sends a value as the response body, and sets Content-Length if the length is known. The caller must have set all
@@ -64,30 +51,24 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     /// </summary>
     /// <param name="context">The HTTP request and response.</param>
     /// <param name="entry">The entry whose value is sent. The caller disposes its stream.</param>
-    /// <param name="buffer">The response's buffer, which may contain the entry's bytes.</param>
+    /// <param name="buffer">The buffer that may contain the entry's bytes, or null.</param>
     /// <param name="framing">What surrounds the value, and whether it is escaped.</param>
     /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
     /// <exception cref="Api.ApiException">A value to escape is not UTF-8. The response may have started.</exception>
-    public Task SendAsync(HttpContext context, in CacheEntry entry, ValueBuffer buffer, ValueFraming framing) =>
+    public Task SendAsync(HttpContext context, in CacheEntry entry, ValueBuffer? buffer, ValueFraming framing) =>
         SendAsync(context, entry, entry.Length, buffer, framing);
 
     /// <summary>
-    /// Sends the next <paramref name="length"/> bytes of <paramref name="value"/> as the response body. The caller must
-    /// have set all headers except Content-Length, and disposes the stream.
+    /// Sends the first <paramref name="length"/> bytes of an entry's value as the response body. The caller must have
+    /// set all headers except Content-Length, and disposes the entry's stream.
     /// </summary>
     /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
-    public async Task SendAsync(HttpContext context, Stream value, long length)
-    {
-        using ValueBuffer buffer = CreateBuffer();
-        await SendAsync(context, new CacheEntry { Stream = value }, length, buffer, ValueFraming.None);
-    }
+    public Task SendAsync(HttpContext context, in CacheEntry entry, long length) =>
+        SendAsync(context, entry, length, buffer: null, ValueFraming.None);
 
     /// <summary>Sends bytes that all clients share, always in chunks.</summary>
-    public async Task SendSharedAsync(HttpContext context, ReadOnlyMemory<byte> bytes)
-    {
-        using var buffer = new ValueBuffer();
-        await StreamAsync(context, new CacheEntry { Bytes = bytes }, bytes.Length, buffer, ValueFraming.None);
-    }
+    public Task SendSharedAsync(HttpContext context, ReadOnlyMemory<byte> bytes) =>
+        StreamAsync(context, new CacheEntry { Bytes = bytes }, bytes.Length, ValueFraming.None);
 
     /// <summary>
     /// Sends a large JSON response as it is serialized. Disconnects a client that reads slowly while other
@@ -193,48 +174,31 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
     }
 
     private Task SendAsync(
-        HttpContext context, in CacheEntry entry, long length, ValueBuffer buffer, ValueFraming framing)
+        HttpContext context, in CacheEntry entry, long length, ValueBuffer? buffer, ValueFraming framing)
     {
         if (framing.IsEscaped && IoThreadLimits.MustLeaveToParse(length))
         {
             return SendOnThreadPoolAsync(context, entry, length, buffer, framing);
         }
 
-        bool fits = length <= ValueBuffer.MaxValueLength && buffer.TryReserve((int)length);
-        if (fits && entry.Stream is null)
+        if (entry.Stream is null && length <= Math.Min(entry.Bytes.Length, ChunkSize))
         {
-            long encodedLength = framing.GetEncodedLength(entry.Bytes.Span);
-            if (encodedLength <= MaxEscapedLength && buffer.TryReserve((int)encodedLength))
-            {
-                return framing.WriteAsync(context.Response, entry.Bytes, encodedLength, buffer);
-            }
-        }
-        else if (fits && !HttpMethods.IsHead(context.Request.Method))
-        {
-            return ReadAndSendAsync(context, entry.Stream!, (int)length, buffer, framing);
+            ReadOnlyMemory<byte> value = entry.Bytes[..(int)length];
+            long encodedLength = framing.GetEncodedLength(value.Span);
+            if (encodedLength <= ChunkSize) return framing.WriteAsync(context.Response, value, encodedLength, buffer);
         }
 
-        return StreamAsync(context, entry, length, buffer, framing);
+        return StreamAsync(context, entry, length, framing);
     }
 
     private async Task SendOnThreadPoolAsync(
-        HttpContext context, CacheEntry entry, long length, ValueBuffer buffer, ValueFraming framing)
+        HttpContext context, CacheEntry entry, long length, ValueBuffer? buffer, ValueFraming framing)
     {
         await IoThread.LeaveAsync();
         await SendAsync(context, entry, length, buffer, framing);
     }
 
-    private async Task ReadAndSendAsync(
-        HttpContext context, Stream value, int length, ValueBuffer buffer, ValueFraming framing)
-    {
-        Memory<byte> bytes = buffer.Rent(length).AsMemory(0, length);
-        await value.ReadExactlyAsync(bytes, context.RequestAborted);
-        await value.DisposeAsync(); // A slow client must not keep the value pinned.
-        await SendAsync(context, new CacheEntry { Bytes = bytes }, length, buffer, framing);
-    }
-
-    private async Task StreamAsync(
-        HttpContext context, CacheEntry entry, long length, ValueBuffer buffer, ValueFraming framing)
+    private async Task StreamAsync(HttpContext context, CacheEntry entry, long length, ValueFraming framing)
     {
         // Set Content-Length only if the value is sent unescaped. The length after JSON escaping is not known in
         // advance, so such a response uses chunked transfer encoding.
@@ -242,7 +206,8 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         if (HttpMethods.IsHead(context.Request.Method)) return;
 
         // The socket of a fast client can accept every chunk at once.
-        if (IoThreadLimits.MustLeaveToCopy(length)) await IoThread.LeaveAsync();
+        SocketPipeWriter? socket = ValueBodyWriter.FindSocket(context, entry);
+        if (IoThreadLimits.MustLeaveToTransfer(length, isCopied: socket is null)) await IoThread.LeaveAsync();
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
         using ITimer overdue =
             time.CreateTimer(CancelIfLoadsWait, linked, TransferTimeout.ForSize(length), ContentionCheckInterval);
@@ -251,21 +216,12 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         try
         {
             if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, LargeSendBuffer);
-            int chunkSize = usesLargeBuffers ? ChunkSize : SmallChunkSize;
-            PipeWriter writer = context.Response.BodyWriter;
-            if (framing.IsEscaped)
-            {
-                await WriteEscapedAsync(writer, framing.Prefix, entry, chunkSize, linked.Token);
-            }
-            else
-            {
-                if (usesLargeBuffers && buffer.TryReserve(LargeSendBuffer)) chunkSize = LargeSendBuffer;
-                writer.Write(framing.Prefix.Span);
-                await WriteBytesAsync(writer, entry, length, chunkSize, linked.Token);
-            }
+            var body = new ValueBodyWriter(context.Response, entry, usesLargeBuffers ? ChunkSize : SmallChunkSize);
+            if (framing.IsEscaped) await body.WriteEscapedAsync(framing.Prefix, linked.Token);
+            else await body.WriteAsync(framing.Prefix, length, socket, linked.Token);
 
-            writer.Write(framing.Suffix.Span);
-            await writer.FlushAsync(linked.Token);
+            if (!framing.Suffix.IsEmpty) context.Response.BodyWriter.Write(framing.Suffix.Span);
+            await context.Response.BodyWriter.FlushAsync(linked.Token);
         }
         catch (OperationCanceledException) when (IsEvicted(context, linked))
         {
@@ -307,73 +263,5 @@ internal sealed class StreamingResponse(TimeProvider time, MemoryBudget? request
         {
             // The response has just been completed.
         }
-    }
-
-    private static async Task WriteBytesAsync(
-        PipeWriter writer, CacheEntry entry, long length, int chunkSize, CancellationToken cancellationToken)
-    {
-        // The first chunk is short, because Kestrel copies again what is written before the response has started.
-        long flushAt = SmallChunkSize;
-        for (long offset = 0; offset < length;)
-        {
-            // A longer buffer would come from a shared pool that retains many of them.
-            int size = (int)Math.Min(ChunkSize, Math.Min(flushAt, length) - offset);
-            for (Memory<byte> free = writer.GetMemory(size)[..size]; !free.IsEmpty;)
-            {
-                free = free[await ReadAsync(entry, offset + size - free.Length, free, cancellationToken)..];
-            }
-
-            writer.Advance(size);
-            offset += size;
-            if (offset < flushAt) continue;
-            await writer.FlushAsync(cancellationToken);
-            flushAt += chunkSize;
-        }
-    }
-
-    private static async Task WriteEscapedAsync(
-        PipeWriter writer,
-        ReadOnlyMemory<byte> prefix,
-        CacheEntry entry,
-        int chunkSize,
-        CancellationToken cancellationToken)
-    {
-        byte[] buffer = BytePool.Shared.Rent(chunkSize);
-        try
-        {
-            // The number of bytes at the start of the buffer that were carried over from the previous chunk, because
-            // they begin an incomplete UTF-8 character.
-            int carriedBytes = 0;
-            for (long offset = 0; offset < entry.Length;)
-            {
-                int count = await ReadAsync(
-                    entry, offset, buffer.AsMemory(carriedBytes, chunkSize - carriedBytes), cancellationToken);
-                offset += count;
-                Span<byte> text = buffer.AsSpan(0, carriedBytes + count);
-                carriedBytes = offset < entry.Length ? JsonStringEncoder.GetIncompleteCharacterLength(text) : 0;
-
-                // Nothing is written before the first chunk has been checked, so that its error gets a response.
-                JsonStringEncoder.ThrowIfBinary(text[..^carriedBytes]);
-                if (offset == count) writer.Write(prefix.Span);
-                JsonStringEncoder.Escape(text[..^carriedBytes], writer);
-                text[^carriedBytes..].CopyTo(buffer);
-                await writer.FlushAsync(cancellationToken);
-            }
-        }
-        finally
-        {
-            BytePool.Shared.Return(buffer);
-        }
-    }
-
-    private static ValueTask<int> ReadAsync(
-        in CacheEntry entry, long offset, Memory<byte> buffer, CancellationToken cancellationToken)
-    {
-        if (entry.Stream is not null) return entry.Stream.ReadAsync(buffer, cancellationToken);
-
-        ReadOnlyMemory<byte> rest = entry.Bytes[(int)offset..];
-        int count = Math.Min(rest.Length, buffer.Length);
-        rest[..count].CopyTo(buffer);
-        return new(count);
     }
 }

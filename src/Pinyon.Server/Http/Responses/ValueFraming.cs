@@ -9,9 +9,6 @@ namespace Pinyon.Server.Http.Responses;
 /// <param name="IsEscaped">Whether the value is escaped as the contents of a JSON string.</param>
 internal sealed record ValueFraming(ReadOnlyMemory<byte> Prefix, ReadOnlyMemory<byte> Suffix, bool IsEscaped = false)
 {
-    /// <summary>The longest buffer to request from Kestrel, whose pool would retain many longer ones.</summary>
-    private const int MaxSegmentBytes = 64 << 10;
-
     /// <summary>The framing of a body that is only the value.</summary>
     public static ValueFraming None { get; } = new(Prefix: default, Suffix: default);
 
@@ -29,7 +26,7 @@ internal sealed record ValueFraming(ReadOnlyMemory<byte> Prefix, ReadOnlyMemory<
 
     /// <summary>Sends a whole response body in a single flush.</summary>
     /// <param name="response">The response, which has all headers except Content-Length.</param>
-    /// <param name="value">The value.</param>
+    /// <param name="value">The value, of at most 64 KB.</param>
     /// <param name="encodedLength">The result of <see cref="GetEncodedLength"/>.</param>
     /// <param name="buffer">The response's buffer, whose array is returned before the flush, or null.</param>
     public async Task WriteAsync(
@@ -49,15 +46,11 @@ internal sealed record ValueFraming(ReadOnlyMemory<byte> Prefix, ReadOnlyMemory<
         await writer.FlushAsync(CancellationToken.None);
     }
 
-    // Requests long buffers, because Write would fill one small buffer after another.
+    // Requests one long buffer, because Write would fill one small buffer after another.
     private static void Copy(ReadOnlySpan<byte> bytes, PipeWriter writer)
     {
-        while (!bytes.IsEmpty)
-        {
-            int count = Math.Min(bytes.Length, MaxSegmentBytes);
-            bytes[..count].CopyTo(writer.GetSpan(count));
-            writer.Advance(count);
-            bytes = bytes[count..];
-        }
+        if (bytes.IsEmpty) return;
+        bytes.CopyTo(writer.GetSpan(bytes.Length));
+        writer.Advance(bytes.Length);
     }
 }

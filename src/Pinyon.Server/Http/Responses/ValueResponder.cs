@@ -30,7 +30,7 @@ internal sealed class ValueResponder(
     /// </summary>
     public async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
-        using ValueBuffer buffer = streaming.CreateBuffer();
+        using var buffer = new ValueBuffer();
         if (await group.GetAsync(key, load: true, buffer, context.RequestAborted) is not { } entry)
         {
             context.Response.Headers.CacheControl = "no-store";
@@ -44,11 +44,8 @@ internal sealed class ValueResponder(
     }
 
     /// <summary>Responds with a value that has not been read from the cache.</summary>
-    public async Task SendAsync(HttpContext context, ReadOnlyMemory<byte> value)
-    {
-        using ValueBuffer buffer = streaming.CreateBuffer();
-        await SendAsync(context, new CacheEntry { Bytes = value }, buffer);
-    }
+    public Task SendAsync(HttpContext context, ReadOnlyMemory<byte> value) =>
+        SendAsync(context, new CacheEntry { Bytes = value }, buffer: null);
 
     /// <summary>Says how a read was answered (RFC 9211), and forbids other caches to store a private value.</summary>
     /// <param name="response">The response.</param>
@@ -70,7 +67,7 @@ internal sealed class ValueResponder(
         };
     }
 
-    private Task SendAsync(HttpContext context, in CacheEntry entry, ValueBuffer buffer)
+    private Task SendAsync(HttpContext context, in CacheEntry entry, ValueBuffer? buffer)
     {
         context.Response.ContentType = contentType;
         return streaming.SendAsync(context, entry, buffer, _framing);

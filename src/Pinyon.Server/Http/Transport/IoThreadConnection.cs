@@ -37,6 +37,7 @@ internal sealed class IoThreadConnection
         LocalEndPoint = socket.Socket.LocalEndPoint;
         RemoteEndPoint = socket.Socket.RemoteEndPoint;
         ConnectionClosed = _inputEnded.Token;
+        Features.Set(this);
         Features.Set(socket.Thread);
         Features.Set<IConnectionSocketFeature>(this);
         Features.Set<IMemoryPoolFeature>(this);
@@ -56,9 +57,19 @@ internal sealed class IoThreadConnection
 
     public PipeWriter Output => _output;
 
+    public SocketPipeReader Reader => _input;
+
+    public SocketPipeWriter Writer => _output;
+
     public Socket Socket => _socket.Socket;
 
     public MemoryPool<byte> MemoryPool { get; }
+
+    /// <summary>Returns the connection of a request whose bodies are on the socket unchanged, or else null.</summary>
+    public static IoThreadConnection? OfPlainRequest(HttpContext context) =>
+        context.Features.Get<ITlsConnectionFeature>() is null && !HttpProtocol.IsHttp2(context.Request.Protocol)
+            ? context.Features.Get<IoThreadConnection>()
+            : null;
 
     public void OnReady(SocketEvents events)
     {

@@ -24,6 +24,9 @@ internal sealed class SocketPipeReader(EpollSocket socket, MemoryPool<byte> pool
 
     private static readonly TimeSpan Slice = TimeSpan.FromMilliseconds(TimeSlice.Milliseconds);
 
+    /// <summary>Stands for the bytes that have gone to <see cref="Destination"/>. Nobody reads it.</summary>
+    private static readonly byte[] Placeholder = ByteArrays.Allocate(256 << 10);
+
     private readonly Pipe _pipe = new(new PipeOptions(pool, pauseWriterThreshold: 0, resumeWriterThreshold: 0));
     private readonly ConnectionSignal _signal = new();
     private readonly int _largeReceiveBytes =
@@ -33,6 +36,18 @@ internal sealed class SocketPipeReader(EpollSocket socket, MemoryPool<byte> pool
     private volatile bool _waitsOnIoThread;
     private volatile bool _isClosed;
     private Exception? _abortReason;
+
+    /// <summary>
+    /// The writable memory into which a read receives, if the pipe is empty. That read returns a placeholder of the
+    /// same length, because Kestrel only counts a body of known length. It must not extend beyond that body.
+    /// </summary>
+    public ReadOnlySequence<byte> Destination { get; set; }
+
+    /// <summary>Whether the current read has received into <see cref="Destination"/>.</summary>
+    public bool IsInDestination { get; private set; }
+
+    /// <summary>The number of bytes that have arrived at the socket, and have not been received yet.</summary>
+    public int Available => socket.Available;
 
     // A client that keeps sending must not keep the thread from its other connections.
     private bool MustYield => socket.Thread.IsCurrent && socket.Thread.TurnDuration > Slice;
@@ -47,10 +62,13 @@ internal sealed class SocketPipeReader(EpollSocket socket, MemoryPool<byte> pool
     public override bool TryRead(out ReadResult result) =>
         _pipe.Reader.TryRead(out result) || (!MustYield && TryReadNow(out result));
 
-    public override void AdvanceTo(SequencePosition consumed) => _pipe.Reader.AdvanceTo(consumed);
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
-    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
-        _pipe.Reader.AdvanceTo(consumed, examined);
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        if (!IsInDestination) _pipe.Reader.AdvanceTo(consumed, examined);
+        IsInDestination = false;
+    }
 
     public override void CancelPendingRead()
     {
@@ -107,8 +125,22 @@ internal sealed class SocketPipeReader(EpollSocket socket, MemoryPool<byte> pool
 
     private void PostResume() => socket.Thread.Post(static reader => ((SocketPipeReader)reader!).Resume(), this);
 
-    private bool TryReadNow(out ReadResult result) =>
-        _pipe.Reader.TryRead(out result) || (TryReceive() && _pipe.Reader.TryRead(out result));
+    private bool TryReadNow(out ReadResult result) => _pipe.Reader.TryRead(out result)
+        || TryReceiveInDestination(out result)
+        || (TryReceive() && _pipe.Reader.TryRead(out result));
+
+    private bool TryReceiveInDestination(out ReadResult result)
+    {
+        result = default;
+        if (Destination.IsEmpty || !socket.CanReceive || _isClosed) return false;
+        int count = socket.ReceiveSegments(Destination.Slice(0, Math.Min(Destination.Length, Placeholder.Length)));
+        if (count <= 0) return false; // TryReceive finds the end of the input again.
+
+        _hasFilledBuffer = false;
+        IsInDestination = true;
+        result = new ReadResult(new(Placeholder, 0, count), isCanceled: false, isCompleted: false);
+        return true;
+    }
 
     // Returns whether the pipe has received bytes, or has ended.
     private bool TryReceive()

@@ -14,7 +14,8 @@ namespace Pinyon.Server.Http.Transport;
 /// Called with null when the completed output has been sent or the client can receive no more, or else with a failure.
 /// </param>
 internal sealed class SocketPipeWriter(
-    EpollSocket socket, MemoryPool<byte> pool, long maxBytes, Action<Exception?> onEnded) : PipeWriter, IFlushable
+    EpollSocket socket, MemoryPool<byte> pool, long maxBytes, Action<Exception?> onEnded)
+    : PipeWriter, IFlushable, IByteSink
 {
     private readonly Pipe _pipe =
         new(new PipeOptions(pool, pauseWriterThreshold: maxBytes, resumeWriterThreshold: maxBytes / 2));
@@ -23,16 +24,62 @@ internal sealed class SocketPipeWriter(
     private readonly OrderedLock _lock = new(LockRank.Connection);
     private volatile bool _isBlocked;
     private bool _hasEnded;
+    private bool _isReportingSent;
 
     public override bool CanGetUnflushedBytes => true;
 
     public override long UnflushedBytes => _pipe.Writer.UnflushedBytes;
 
-    public override Memory<byte> GetMemory(int sizeHint = 0) => _pipe.Writer.GetMemory(sizeHint);
+    public override Memory<byte> GetMemory(int sizeHint = 0) =>
+        _isReportingSent ? default : _pipe.Writer.GetMemory(sizeHint);
 
     public override Span<byte> GetSpan(int sizeHint = 0) => _pipe.Writer.GetSpan(sizeHint);
 
-    public override void Advance(int bytes) => _pipe.Writer.Advance(bytes);
+    public override void Advance(int bytes)
+    {
+        if (!_isReportingSent) _pipe.Writer.Advance(bytes);
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>Flush before this call, and pass its result to <see cref="ReportSent"/>.</remarks>
+    public int Send(in ReadOnlySequence<byte> bytes)
+    {
+        Invariant.Assert(UnflushedBytes == 0, "Earlier bytes are flushed before later ones bypass the pipe.");
+        using (_lock.Enter())
+        {
+            if (_hasEnded || _isBlocked) return 0;
+            if (!_pipe.Reader.TryRead(out ReadResult read)) return Math.Max(socket.SendSegments([], bytes), 0);
+
+            // The pipe normally has only the response's head. After a failure, a later flush fails too.
+            ReadOnlySequence<byte> unsent = read.Buffer;
+            int sent = unsent.IsSingleSegment
+                ? socket.SendSegments(unsent.FirstSpan, bytes)
+                : socket.SendSegments([], unsent);
+            long unsentLength = unsent.Length;
+            _pipe.Reader.AdvanceTo(unsent.GetPosition(Math.Clamp(sent, 0, unsentLength)));
+            return (int)Math.Max(sent - unsentLength, 0);
+        }
+    }
+
+    /// <summary>
+    /// Lets the writers above this one count bytes that <see cref="Send(in ReadOnlySequence{byte})"/> has sent. Kestrel
+    /// compares its count with Content-Length, and passes the two calls down without looking at the memory.
+    /// </summary>
+    /// <param name="body">The response's writer.</param>
+    /// <param name="bytes">The number of bytes.</param>
+    public void ReportSent(PipeWriter body, int bytes)
+    {
+        _isReportingSent = true;
+        try
+        {
+            body.GetMemory();
+            body.Advance(bytes);
+        }
+        finally
+        {
+            _isReportingSent = false;
+        }
+    }
 
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
@@ -94,7 +141,7 @@ internal sealed class SocketPipeWriter(
         while (_pipe.Reader.TryRead(out ReadResult read))
         {
             long length = read.Buffer.Length;
-            int sent = length == 0 ? 0 : socket.SendSegments(read.Buffer);
+            int sent = length == 0 ? 0 : socket.SendSegments([], read.Buffer);
             _pipe.Reader.AdvanceTo(read.Buffer.GetPosition(Math.Max(sent, 0)));
             if (sent == EpollSocket.Ended) return false;
             if (sent == length)

@@ -71,7 +71,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
 
     private async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
-        using ValueBuffer buffer = streaming.CreateBuffer();
+        using var buffer = new ValueBuffer();
         if (await group.GetAsync(key, load: true, buffer, context.RequestAborted) is not { } entry)
         {
             await SendNotFoundAsync(context);
@@ -187,12 +187,12 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
 
         WriteContentHeaders(context, value.ContentType, value.Flags);
         if (value.Type is not EntryType.String) return collections.ExportAsync(context, value);
-        if (range is null) return streaming.SendAsync(context, value, value.Length);
+        if (range is null) return streaming.SendAsync(context, value.Unread, value.Length);
 
         long last = Math.Min(range.Last ?? long.MaxValue, value.Length - 1);
         response.StatusCode = StatusCodes.Status206PartialContent;
         response.Headers.ContentRange = $"bytes {value.Position}-{last}/{value.Length}";
-        return streaming.SendAsync(context, value, last - value.Position + 1);
+        return streaming.SendAsync(context, value.Unread, last - value.Position + 1);
     }
 
     // Other caches must not store a miss, because the origin's "not found" may have been private.

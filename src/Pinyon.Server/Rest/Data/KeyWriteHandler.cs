@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Primitives;
+using Pinyon.Operations;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
@@ -29,11 +30,15 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         LoadLeaseToken? lease = ReadLease(headers, conditions);
         if (headers.ContentRange.Count > 0) throw ApiException.Invalid("Send the whole value, without Content-Range.");
 
-        // 2. Receive the whole value, so that an upload that breaks off stores nothing.
+        // 2. Receive the whole value, so that an upload that breaks off stores nothing. A large value that needs no
+        //    check arrives in its entry, if this node owns the key.
         bool isCollection = type is not EntryType.String;
-        int maxBytes = isCollection ? collections.MaxImportBytes : bodies.MaxBytes;
-        using RequestBody body = await bodies.ReadUpToAsync(request.Context, maxBytes, yieldsWhenStalled: false);
         bool isParsed = isCollection || flags == ServedGroup.JsonFlag;
+        bool isPlain = !isParsed && lease is null && conditions.IsEmpty;
+        int maxBytes = isCollection ? collections.MaxImportBytes : bodies.MaxBytes;
+        using RequestBody body = await bodies.ReadUpToAsync(
+            request.Context, maxBytes, yieldsWhenStalled: false, isPlain ? ReserveIfLarge(request, value) : null);
+        if (IoThreadLimits.MustLeaveToCopy(body.Bytes.Length)) await IoThread.LeaveAsync();
         if (isParsed && IoThreadLimits.MustLeaveToParse(body.Bytes.Length)) await IoThread.LeaveAsync();
         using BatchReservation? memory =
             isCollection ? await collections.ReserveImportAsync(body, request.Aborted) : null;
@@ -44,9 +49,17 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         WriteCondition? condition = lease is { } token
             ? WriteCondition.IfLeased(token)
             : await conditions.ToWriteConditionAsync(request);
-        SetResult result = condition is null
-            ? default
-            : await request.ServedGroup.SetAsync(request.Key, value, condition.Value, request.Aborted);
+        ServedGroup group = request.ServedGroup;
+        SetResult result = default;
+        if (body.Value is { } received)
+        {
+            result = await group.Api.SetAsync(request.Key, value, received, request.Aborted);
+        }
+        else if (condition is not null)
+        {
+            result = await group.SetAsync(request.Key, value, condition.Value, request.Aborted);
+        }
+
         body.Recycle();
         await RespondAsync(request.Context, result, lease is null ? ConditionFailed : LeaseRefused);
     }
@@ -96,6 +109,17 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         query.GetDuration(DataParameters.TimeToLive),
         query.GetDuration(DataParameters.TimeToIdle),
         query.GetStrings(DataParameters.Tags));
+
+    // The closure is created in a method of its own, so that a small value allocates none.
+    private static Func<int, UncommittedValue?>? ReserveIfLarge(in RestRequest request, in CacheValue metadata)
+    {
+        return request.Context.Request.ContentLength is long length and > MemoryBudget.MaxUncountedBytes
+            ? Create(request.ServedGroup, request.Key, metadata, length)
+            : null;
+
+        static Func<int, UncommittedValue?> Create(ServedGroup group, CacheKey key, CacheValue metadata, long length) =>
+            size => size == length ? group.Api.TryReserveValue(key, metadata, size) : null;
+    }
 
     private static LoadLeaseToken? ReadLease(IHeaderDictionary headers, Preconditions conditions)
     {

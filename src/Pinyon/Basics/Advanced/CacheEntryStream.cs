@@ -43,6 +43,11 @@ public sealed class CacheEntryStream : Stream
 
     internal EntryType Type => _entry.Type;
 
+    /// <summary>The entry without the bytes before <see cref="Position"/>. Reading it ends this stream's use.</summary>
+    internal CacheEntry Unread => _entry.Stream is null ? new CacheEntry { Bytes = UnreadBytes } : _entry;
+
+    private ReadOnlyMemory<byte> UnreadBytes => _entry.Bytes[(int)(_position - _entry.OmittedLength)..];
+
     /// <summary>The application-defined flags that were stored with the value.</summary>
     public uint Flags => _entry.Flags;
 
@@ -129,7 +134,7 @@ public sealed class CacheEntryStream : Stream
 
     private int ReadSmallValue(Span<byte> destination)
     {
-        ReadOnlySpan<byte> remaining = _entry.Bytes.Span[(int)(_position - _entry.OmittedLength)..];
+        ReadOnlySpan<byte> remaining = UnreadBytes.Span;
         int count = Math.Min(remaining.Length, destination.Length);
         remaining[..count].CopyTo(destination);
         return count;

@@ -11,13 +11,9 @@ namespace Pinyon.Scheduling;
 internal sealed partial class EpollSocket : IDisposable
 {
     /// <summary>The result of a receive or a send when that direction has ended.</summary>
-    public const int Ended = -1;
+    public const int Ended = VectoredIo.Ended;
 
-    private const int WouldBlock = 11; // EAGAIN
     private const int NoSignal = 0x4000; // MSG_NOSIGNAL
-
-    [ThreadStatic]
-    private static List<ArraySegment<byte>>? _segments;
 
     private readonly SafeSocketHandle _handle;
     private volatile bool _isReadable;
@@ -42,6 +38,22 @@ internal sealed partial class EpollSocket : IDisposable
     /// <summary>False if <see cref="Receive"/> would return 0, so that it needs no buffer and no system call.</summary>
     public bool CanReceive => _isReadable;
 
+    /// <summary>The number of bytes that the kernel has for <see cref="Receive"/>.</summary>
+    public int Available
+    {
+        get
+        {
+            try
+            {
+                return Socket.Available;
+            }
+            catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
+            {
+                return 0;
+            }
+        }
+    }
+
     /// <summary>Starts to report events to a listener, which must pass them to <see cref="Record"/>.</summary>
     public void Start(ISocketListener listener) => Thread.Poller.Add(Socket, listener);
 
@@ -62,7 +74,7 @@ internal sealed partial class EpollSocket : IDisposable
         {
             int received = (int)ReceiveBytes(_handle, buffer, buffer.Length, flags: 0);
             if (received == 0) return Ended;
-            if (received < 0) return GetFailureResult();
+            if (received < 0) return VectoredIo.GetFailureResult();
             if (received == buffer.Length || _mayHaveEnded) _isReadable = true;
             return received;
         }
@@ -72,13 +84,22 @@ internal sealed partial class EpollSocket : IDisposable
         }
     }
 
+    /// <summary>Receives into several ranges of writable memory, as <see cref="Receive"/> does into one.</summary>
+    public int ReceiveSegments(in ReadOnlySequence<byte> destination)
+    {
+        _isReadable = false;
+        int received = VectoredIo.Receive(_handle, destination);
+        if (received != 0) _isReadable = true;
+        return received;
+    }
+
     /// <summary>Sends the first bytes. Returns their number, which may be 0, or <see cref="Ended"/>.</summary>
     public int Send(ReadOnlySpan<byte> bytes)
     {
         try
         {
             int sent = (int)SendBytes(_handle, bytes, bytes.Length, NoSignal);
-            return sent < 0 ? GetFailureResult() : sent;
+            return sent < 0 ? VectoredIo.GetFailureResult() : sent;
         }
         catch (ObjectDisposedException)
         {
@@ -86,33 +107,9 @@ internal sealed partial class EpollSocket : IDisposable
         }
     }
 
-    /// <summary>Sends several parts of arrays in one system call, as <see cref="Send"/> sends one.</summary>
-    public int SendSegments(in ReadOnlySequence<byte> bytes)
-    {
-        if (bytes.IsSingleSegment) return Send(bytes.FirstSpan);
-
-        List<ArraySegment<byte>> segments = _segments ??= [];
-        try
-        {
-            foreach (ReadOnlyMemory<byte> part in bytes)
-            {
-                bool isArray = MemoryMarshal.TryGetArray(part, out ArraySegment<byte> segment);
-                Invariant.Assert(isArray, "A socket sends the segments of arrays.");
-                segments.Add(segment);
-            }
-
-            int sent = Socket.Send(segments, SocketFlags.None, out SocketError error);
-            return error is SocketError.Success or SocketError.WouldBlock ? sent : Ended;
-        }
-        catch (ObjectDisposedException)
-        {
-            return Ended;
-        }
-        finally
-        {
-            segments.Clear();
-        }
-    }
+    /// <summary>Sends a head and several ranges of memory in one system call, as <see cref="Send"/> does.</summary>
+    public int SendSegments(ReadOnlySpan<byte> head, in ReadOnlySequence<byte> bytes) =>
+        head.IsEmpty && bytes.IsSingleSegment ? Send(bytes.FirstSpan) : VectoredIo.Send(_handle, head, bytes);
 
     /// <summary>Tells the client that no more bytes follow. Receiving remains possible.</summary>
     public void EndSending()
@@ -141,9 +138,6 @@ internal sealed partial class EpollSocket : IDisposable
         if (isReset) Socket.Close(timeout: 0);
         else Socket.Dispose();
     }
-
-    // A call on a non-blocking socket never sleeps, so it is never interrupted.
-    private static int GetFailureResult() => Marshal.GetLastPInvokeError() == WouldBlock ? 0 : Ended;
 
     [LibraryImport("libc", EntryPoint = "recv", SetLastError = true)]
     private static partial nint ReceiveBytes(SafeHandle socket, Span<byte> buffer, nint length, int flags);

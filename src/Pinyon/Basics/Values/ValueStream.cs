@@ -25,6 +25,9 @@ internal abstract class ValueStream(long length) : Stream
         set => throw new NotSupportedException("A value stream does not support seeking.");
     }
 
+    /// <summary>Whether the value is in this node's store, so that <see cref="SendTo"/> is worth a try.</summary>
+    public virtual bool IsInStore => false;
+
     /// <summary>The time from the start of a received value until this node last allowed more of it.</summary>
     public TimeSpan FlowControlDelay { get; protected set; }
 
@@ -45,6 +48,15 @@ internal abstract class ValueStream(long length) : Stream
         if (wanted == 0) return 0;
 
         int count = await ReadNextAsync(buffer[..wanted], cancellationToken);
+        _position += count;
+        return count;
+    }
+
+    /// <summary>Offers up to <paramref name="maxBytes"/> of the next bytes to a connection, without a copy.</summary>
+    /// <returns>The number of bytes that were sent. It is 0 unless the value is pinned in this node's store.</returns>
+    public int SendTo(IByteSink sink, int maxBytes)
+    {
+        int count = SendNextTo(sink, (int)Math.Min(maxBytes, length - _position));
         _position += count;
         return count;
     }
@@ -94,4 +106,7 @@ internal abstract class ValueStream(long length) : Stream
     /// <returns>The number of bytes read, at least 1.</returns>
     /// <exception cref="IOException">The rest of the value is no longer available.</exception>
     protected abstract ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken);
+
+    /// <summary>Offers exactly the next <paramref name="count"/> bytes to a sink, or else returns 0.</summary>
+    protected virtual int SendNextTo(IByteSink sink, int count) => 0;
 }

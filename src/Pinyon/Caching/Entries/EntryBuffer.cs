@@ -78,13 +78,8 @@ internal ref struct EntryBuffer : IEntrySink
     public void CopyFrom(EntryPin pin)
     {
         _info = pin.Info;
-        Span<byte> rest = Reserve(pin.Info);
-        for (int i = 0; !rest.IsEmpty; i++)
-        {
-            int count = Math.Min(pin.Segments[i].Length, rest.Length);
-            pin.Segments[i].Span[..count].CopyTo(rest);
-            rest = rest[count..];
-        }
+        Span<byte> prefix = Reserve(pin.Info);
+        pin.Bytes.Slice(0, prefix.Length).CopyTo(prefix);
     }
 
     /// <summary>

@@ -168,11 +168,14 @@ internal sealed class EntryMutator(
             TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
         };
         bool mayBeReloaded = write.Operation is PeerOperation.SetWithLoadLease || times.ReloadsSets;
-        if (mayBeReloaded || write.ReceivedTimes is not null) return WriteReloadable(write, completeOptions, now);
+        if (mayBeReloaded || write.Received?.ReloadTimes is not null)
+        {
+            return WriteReloadable(write, completeOptions, now);
+        }
 
         bool needsPrefix = item.Type is not EntryType.String || item.ContentType is not null || !item.Tags.IsDefault;
         EntryPrefix prefix = needsPrefix ? CreatePrefix(item) : default;
-        return writer.Write(write.Key, prefix, write.Value, completeOptions, now, write.Received);
+        return writer.Write(write.Key, prefix, write.Value, completeOptions, now, write.Received?.Entry);
     }
 
     private WriteResult WriteReloadable(in KeyWrite write, WriteOptions options, long now)
@@ -180,14 +183,14 @@ internal sealed class EntryMutator(
         // A large value has been received together with its prefix, which can no longer change.
         bool hasPrefix = write.Received is not null;
         ReloadTimes? reload = hasPrefix
-            ? write.ReceivedTimes
+            ? write.Received!.ReloadTimes
             : GetReloadTimes(write.Operation, write.Item, write.TimeToLive);
         options = options with { ExpiresAt = reload?.RemoveAt ?? options.ExpiresAt };
         EntryPrefix prefix = CreatePrefix(write.Item, reload);
 
         bool isLoad = write.Operation is PeerOperation.SetWithLoadLease;
         if (isLoad && !hasPrefix && IsLoadProvisional(write.Item.Key)) prefix = prefix with { IsProvisional = true };
-        return writer.Write(write.Key, prefix, write.Value, options, now, write.Received);
+        return writer.Write(write.Key, prefix, write.Value, options, now, write.Received?.Entry);
     }
 
     private static PeerResult ToResult(WriteStatus status, ulong version) =>

@@ -1,6 +1,5 @@
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Store;
 using Pinyon.Values;
 
 namespace Pinyon.Operations;
@@ -54,10 +53,7 @@ internal ref struct KeyWrite
     public WriteSequence? Sequence { get; set; }
 
     /// <summary>A large value that has already been received into the store, or null.</summary>
-    public UncommittedEntry? Received { get; init; }
-
-    /// <summary>The times with which the prefix of <see cref="Received"/> was created, or null.</summary>
-    public ReloadTimes? ReceivedTimes { get; init; }
+    public UncommittedValue? Received { get; init; }
 
     /// <summary>
     /// Whether a delete leaves the value for stale-if-error. It is reset if the value turns out not to be kept.

@@ -193,7 +193,7 @@ internal sealed class KeyWriter(
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void Receive(ref KeyWrite write) =>
-        write.Result = receiver.ReceiveLocked(write.Request!, write.Item, write.Received);
+        write.Result = receiver.ReceiveLocked(write.Request!, write.Item, write.Received?.Entry);
 
     // Looks for recipients only after the store has changed. A later recipient gets the entry from a scan.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

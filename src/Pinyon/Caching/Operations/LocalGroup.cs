@@ -156,8 +156,8 @@ internal sealed class LocalGroup : IAsyncDisposable
             KeyLocks = KeyLocks,
             Gate = Gate,
         };
-        var received = new WriteValueReceiver(largeValues.Writer, entries, replicated, KeyWriter, views);
-        Executor = new OperationExecutor(this, received, views, node);
+        ValueReceiver = new WriteValueReceiver(largeValues.Writer, entries, replicated, KeyWriter, views);
+        Executor = new OperationExecutor(this, ValueReceiver, views, node);
         KeyReader = new KeyReader(_store, reader, largeValues.Reader, Gate, Counters, Analyzer);
         if (options.HasLoader) StartLoader();
         AtomicExecutor = atomic.Create(this, entries.Editor, _store, gate);
@@ -199,6 +199,8 @@ internal sealed class LocalGroup : IAsyncDisposable
 
     /// <summary>Applies the writes of single keys.</summary>
     public KeyWriter KeyWriter { get; }
+
+    public WriteValueReceiver ValueReceiver { get; }
 
     /// <summary>The locks that a thread holds while it changes keys.</summary>
     public KeyLockTable KeyLocks { get; }

@@ -364,8 +364,7 @@ internal sealed class OperationExecutor(
         {
             Request = request,
             Sequence = sequence,
-            Received = received?.Uncommitted,
-            ReceivedTimes = received?.ReloadTimes,
+            Received = received?.Value,
         };
         if (item.Procedure is not null) write.Result = group.Atomic.Write(request, item, sequence);
         else if (request.Operation.IsBroadcast()) write.Result = ApplyBroadcast(write);

@@ -50,18 +50,25 @@ internal sealed class WriteValueReceiver(
         if (uncommitted is not null)
         {
             request = request.PostponeDeadline(item.Stream!.FlowControlDelay);
-            return new ReceivedValue(request)
-            {
-                Uncommitted = uncommitted,
-                ReloadTimes = reload,
-                Release = largeValueWriter.Release,
-            };
+            return new ReceivedValue(request) { Value = new(uncommitted, prefix.Length, reload, largeValueWriter) };
         }
 
         if (status is BeginWriteStatus.Busy) return new ReceivedValue(request, new PeerResult(PeerStatus.Busy));
         PeerStatus reason = status is BeginWriteStatus.OutOfMemory ? PeerStatus.OutOfMemory : PeerStatus.TooLarge;
         bool isCopy = request.Operation is PeerOperation.Replicate;
         return new ReceivedValue(request, isCopy ? replicated.Reject(item, reason) : new PeerResult(reason));
+    }
+
+    /// <summary>Reserves the entry for a local caller's set, or returns null if store memory is scarce.</summary>
+    /// <param name="item">The key and the metadata.</param>
+    /// <param name="length">The length of the value, which the caller writes into the entry.</param>
+    public UncommittedValue? TryReserve(in PeerItem item, int length)
+    {
+        ReloadTimes? reload = mutator.GetReloadTimes(PeerOperation.Set, item, item.TimeToLive);
+        byte[] prefix = CreatePrefixBytes(PeerOperation.Set, item, reload);
+        if (largeValueWriter.TryReserveSpare(item.Key, prefix.Length + length) is not { } entry) return null;
+        entry.Append(prefix);
+        return new UncommittedValue(entry, prefix.Length, reload, largeValueWriter);
     }
 
     private byte[] CreatePrefixBytes(PeerOperation operation, in PeerItem item, ReloadTimes? reload)
@@ -80,19 +87,8 @@ internal sealed class WriteValueReceiver(
 /// <param name="Rejection">The result to return if the value was rejected, or null if the value was received.</param>
 internal sealed record ReceivedValue(PeerRequest Request, PeerResult? Rejection = null) : IDisposable
 {
-    /// <summary>
-    /// The received value as an uncommitted entry in the store, or null if no value was received into the store.
-    /// </summary>
-    public UncommittedEntry? Uncommitted { get; init; }
+    /// <summary>The received value, or null if it was rejected.</summary>
+    public UncommittedValue? Value { get; init; }
 
-    /// <summary>The times with which the prefix of <see cref="Uncommitted"/> was created, or null.</summary>
-    public ReloadTimes? ReloadTimes { get; init; }
-
-    /// <summary>The callback that releases the uncommitted entry on disposal.</summary>
-    public Action<UncommittedEntry>? Release { get; init; }
-
-    public void Dispose()
-    {
-        if (Uncommitted is not null) Release?.Invoke(Uncommitted);
-    }
+    public void Dispose() => Value?.Dispose();
 }

@@ -34,8 +34,8 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     }
 
     /// <summary>
-    /// Reads a string for a response. A value in this node's store or near cache is copied into
-    /// <paramref name="buffer"/> if that can reserve its length. Any other large value is returned as a stream.
+    /// Reads a string for a response. A small value in this node's store or near cache is copied into
+    /// <paramref name="buffer"/>. A large value is returned as a stream.
     /// </summary>
     public ValueTask<CacheEntry?> OpenAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token)
     {
@@ -111,15 +111,6 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     {
         var buffer = new EntryBuffer(LocalAccessor.MaxCopiedLength) { Pooled = pooled };
         LocalReadStatus status = _local.Read(key, load, ref buffer, out EntryHeader entry);
-
-        // A lookup that finds too long a value counts nothing, and reveals how much memory a second one needs.
-        bool isMedium = entry.Length is > LocalAccessor.MaxCopiedLength and <= ValueBuffer.MaxValueLength;
-        if (isMedium && status is LocalReadStatus.NeedsRequest && pooled.TryReserve(entry.Length))
-        {
-            buffer = new EntryBuffer(entry.Length) { Pooled = pooled };
-            status = _local.Read(key, load, ref buffer, out entry);
-        }
-
         if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
         pooled.ReturnArray();
         return CompleteAsync(status, key, load, streams: true, options: null, token);

@@ -169,15 +169,25 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         return true;
     }
 
-    /// <summary>Starts a set, delete or update of a string that has to await nothing but the key's replicas.</summary>
+    /// <summary>Reserves the entry for a large string, if this node serves the key and has memory to spare.</summary>
+    public UncommittedValue? TryReserve(in PeerItem item, int length) =>
+        length > MaxCopiedLength && IsOpen && Serves(WithSlot(item.Key).Slot)
+            ? group.ValueReceiver.TryReserve(item, length)
+            : null;
+
+    /// <summary>
+    /// Starts a set, delete or update of a string that has to await nothing but the key's replicas. The value of a set
+    /// is <paramref name="received"/>, if that is not null.
+    /// </summary>
     /// <returns>False if the write needs a request. Nothing has then changed.</returns>
-    public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> completion)
+    public bool TryStartWrite(
+        PeerOperation operation, in PeerItem item, UncommittedValue? received, out ValueTask<PeerResult> completion)
     {
         completion = default;
         if (!IsSupported(operation, item)) return false;
 
         PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
-        var write = new KeyWrite(operation, slotted);
+        var write = new KeyWrite(operation, slotted) { Received = received };
         if (group.Replicas.MustWait(write.Key.Slot)) return TryStartReplicated(ref write, out completion);
         if (!TryWrite(ref write)) return false;
         completion = new(write.Result);

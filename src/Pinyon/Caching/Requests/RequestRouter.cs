@@ -93,9 +93,14 @@ internal sealed class RequestRouter
     /// <summary>Executes one operation on one key at the key's owner, and returns the result.</summary>
     /// <exception cref="CacheException">The operation failed.</exception>
     public ValueTask<PeerResult> ExecuteAsync(PeerOperation operation, PeerItem item, CancellationToken token) =>
+        ExecuteAsync(operation, item, received: null, token);
+
+    /// <summary>Works like the other overload, and takes the value of a set from <paramref name="received"/>.</summary>
+    public ValueTask<PeerResult> ExecuteAsync(
+        PeerOperation operation, in PeerItem item, UncommittedValue? received, CancellationToken token) =>
         _node.Meter.StartRequest(operation, LocalGroup.Name) is { } watch
-            ? watch.CompleteAsync(StartAsync(operation, item, token), ResultTags.ForSingle)
-            : StartAsync(operation, item, token);
+            ? watch.CompleteAsync(StartAsync(operation, item, received, token), ResultTags.ForSingle)
+            : StartAsync(operation, item, received, token);
 
     /// <summary>Executes a request with one item, for a caller that needs the request's state.</summary>
     /// <exception cref="CacheException">The operation failed.</exception>
@@ -128,11 +133,14 @@ internal sealed class RequestRouter
     public ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken token) =>
         RouteAsync(call, isBatch: true, static (outcomes, _) => outcomes, state: false, token);
 
-    private ValueTask<PeerResult> StartAsync(PeerOperation operation, in PeerItem item, CancellationToken token)
+    private ValueTask<PeerResult> StartAsync(
+        PeerOperation operation, in PeerItem item, UncommittedValue? received, CancellationToken token)
     {
-        if (!Local.TryStartWrite(operation, item, out ValueTask<PeerResult> write))
+        if (!Local.TryStartWrite(operation, item, received, out ValueTask<PeerResult> write))
         {
-            return Frames.SendAsync(operation, item, streams: false, static result => result, token);
+            // A request can be redirected and repeated, so its value must outlast an attempt.
+            PeerItem sent = received is null ? item : item with { Value = received.MoveToArray() };
+            return Frames.SendAsync(operation, sent, streams: false, static result => result, token);
         }
 
         // A write that is waiting for replicas has been applied, so only a completed write can have a failure status.

@@ -3,6 +3,7 @@ using Pinyon.Entries;
 using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Operations;
 using Pinyon.Ordering;
 using Pinyon.Placement;
 using Pinyon.Procedures;
@@ -86,6 +87,25 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     public ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
         router.Frames.SendAsync(
             PeerOperation.Get, ItemMapper.ToItem(key), streams: true, ItemMapper.ToEntryOfAnyType, cancellationToken);
+
+    /// <summary>
+    /// Returns store memory into which the caller can receive a large string, or null if the caller needs a buffer. The
+    /// caller must fill it promptly, and dispose it.
+    /// </summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="metadata">The value without its bytes.</param>
+    /// <param name="length">The length of the value.</param>
+    public UncommittedValue? TryReserveValue(CacheKey key, in CacheValue metadata, int length) =>
+        router.Local.TryReserve(ItemMapper.ToItem(key, metadata), length);
+
+    /// <summary>Stores the value that <see cref="TryReserveValue"/> has returned for this key and metadata.</summary>
+    public async ValueTask<SetResult> SetAsync(
+        CacheKey key, CacheValue metadata, UncommittedValue value, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key, metadata);
+        PeerResult result = await router.ExecuteAsync(PeerOperation.Set, item, value, cancellationToken);
+        return new SetResult { IsStored = result.Status is PeerStatus.Stored, Version = result.Version };
+    }
 
     /// <summary>
     /// Stores a value, unless a clear or a removal by tag or prefix after <paramref name="startVersion"/> applies to

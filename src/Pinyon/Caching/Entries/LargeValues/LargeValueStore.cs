@@ -69,7 +69,7 @@ internal sealed class LargeValueStore
 
             uncommitted.SpareBytes = capacity - storedLength;
             uncommitted.Append(prefix);
-            Copy(old, start, Math.Min(length, oldLength), uncommitted);
+            if (old is not null) uncommitted.Append(old.Bytes.Slice(start, Math.Min(length, oldLength)));
             for (long gap = length - oldLength; gap > 0;) gap -= AppendZeros(uncommitted, gap);
             while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes))
             {
@@ -81,20 +81,6 @@ internal sealed class LargeValueStore
         finally
         {
             if (old is not null) Reader.Release(old);
-        }
-    }
-
-    private static void Copy(EntryPin? pin, long start, long count, UncommittedEntry uncommitted)
-    {
-        for (int i = 0; count > 0; i++)
-        {
-            ReadOnlySpan<byte> segment = pin!.Segments[i].Span;
-            int skipped = (int)Math.Min(start, segment.Length);
-            start -= skipped;
-            segment = segment[skipped..];
-            segment = segment[..(int)Math.Min(count, segment.Length)];
-            uncommitted.Append(segment);
-            count -= segment.Length;
         }
     }
 

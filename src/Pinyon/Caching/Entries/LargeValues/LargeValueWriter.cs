@@ -117,6 +117,12 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
         return uncommitted;
     }
 
+    /// <summary>Works like <see cref="TryReserve"/>, for a value that could also be received into a buffer.</summary>
+    public UncommittedEntry? TryReserveSpare(in CacheKey key, long length) =>
+        length <= StoreOptions.MaxValueBytesLimit && store.HasSpareMemoryFor(key.StoreKey, length)
+            ? TryReserve(key, length, ignoresQuota: false)
+            : null;
+
     /// <summary>
     /// Releases an uncommitted entry after it has been committed or abandoned, and wakes the next waiter.
     /// </summary>

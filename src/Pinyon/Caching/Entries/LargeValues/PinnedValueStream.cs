@@ -1,3 +1,4 @@
+using System.Buffers;
 using Pinyon.Store;
 using Pinyon.Values;
 
@@ -22,15 +23,20 @@ internal sealed class PinnedValueStream(EntryReader? reader, CacheKey key, Entry
 
     private readonly OrderedLock _lock = new(LockRank.StoreReader);
     private EntryPin? _pin;
-    private int _segmentIndex;
-    private long _segmentOffset; // The total length of the pinned segments before the current segment, in bytes.
+    private ReadOnlySequence<byte> _unread; // Valid only together with the pin.
     private bool _isClosed;
 
     /// <summary>The pin that prevents the value's memory from being freed. Disposing the stream releases it.</summary>
-    public EntryPin? Pin
+    public EntryPin Pin
     {
-        init => _pin = value;
+        init
+        {
+            _pin = value;
+            _unread = value.Bytes.Slice(valueOffset);
+        }
     }
+
+    public override bool IsInStore => true;
 
     /// <summary>
     /// This stream's node in the list of pinned streams that <see cref="LargeValueReader"/> maintains, or null if the
@@ -63,7 +69,18 @@ internal sealed class PinnedValueStream(EntryReader? reader, CacheKey key, Entry
         using (_lock.Enter())
         {
             ObjectDisposedException.ThrowIf(_isClosed, this);
-            return new(_pin is null ? ReadUnpinned(destination.Span) : ReadPinned(_pin, destination));
+            return new(_pin is null ? ReadUnpinned(destination.Span) : ReadPinned(destination.Span));
+        }
+    }
+
+    protected override int SendNextTo(IByteSink sink, int count)
+    {
+        using (_lock.Enter())
+        {
+            if (_pin is null) return 0;
+            int sent = sink.Send(_unread.Slice(0, count));
+            _unread = _unread.Slice(sent);
+            return sent;
         }
     }
 
@@ -81,17 +98,11 @@ internal sealed class PinnedValueStream(EntryReader? reader, CacheKey key, Entry
         base.Dispose(disposing);
     }
 
-    private int ReadPinned(EntryPin pin, Memory<byte> destination)
+    private int ReadPinned(Span<byte> destination)
     {
-        long offset = valueOffset + Position;
-        while (offset - _segmentOffset >= pin.Segments[_segmentIndex].Length)
-        {
-            _segmentOffset += pin.Segments[_segmentIndex++].Length;
-        }
-
-        ReadOnlyMemory<byte> next = pin.Segments[_segmentIndex][(int)(offset - _segmentOffset)..];
-        int count = Math.Min(next.Length, destination.Length);
-        next[..count].CopyTo(destination);
+        int count = Math.Min(_unread.First.Length, destination.Length);
+        _unread.FirstSpan[..count].CopyTo(destination);
+        _unread = _unread.Slice(count);
         return count;
     }
 
