@@ -1,6 +1,7 @@
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
+using Pinyon.TestKit;
 using Pinyon.Values;
 using static Pinyon.Peering.Tests.Transfers.ConnectedPair;
 
@@ -44,6 +45,30 @@ public sealed class SlowConsumerTests
 
         await Task.Delay(TransferStart.GetTimeout(Length) + TransferStart.OverdueInterval, pair.Time);
     });
+
+    [Fact]
+    public void Reads_that_are_cancelled_while_bytes_arrive_lose_none_of_them() => Run(
+        async pair =>
+        {
+            pair.Value = Segments.Bytes(1 << 20);
+            using PeerReply reply = await pair.OpenAsync(PeerRequests.Get("k"u8));
+            ValueStream value = reply.Results[0].Stream.ShouldNotBeNull();
+            byte[] received = new byte[value.Length];
+            int cancelled = 0;
+
+            while (value.Position < value.Length)
+            {
+                using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(7), pair.Time);
+                Task<int> read = value.ReadAsync(received.AsMemory((int)value.Position), timeout.Token).AsTask();
+                await EndAsync(read);
+                read.IsFaulted.ShouldBeFalse();
+                if (timeout.IsCancellationRequested) cancelled++;
+            }
+
+            cancelled.ShouldBeGreaterThan(10);
+            received.AsSpan().SequenceEqual(pair.Value).ShouldBeTrue();
+        },
+        bytesPerSecond: 1 << 20);
 
     private static Task<PeerReply> OpenAsync(ConnectedPair pair)
     {

@@ -94,16 +94,19 @@ public sealed class HttpFrontEndTests : IDisposable
     }
 
     [Theory]
-    [InlineData(true, 256 << 10, true)]
-    [InlineData(true, (256 << 10) + 1, false)]
-    [InlineData(true, null, false)]
-    [InlineData(false, 1, false)]
-    public async Task Only_a_brief_route_with_a_short_body_stays_on_the_IO_thread(bool isBrief, int? length, bool stays)
+    [InlineData(true, "POST", 256 << 10, true)]
+    [InlineData(true, "POST", (256 << 10) + 1, false)]
+    [InlineData(true, "PUT", 2 << 20, true)]
+    [InlineData(true, "PUT", (2 << 20) + 1, false)]
+    [InlineData(true, "PUT", null, false)]
+    [InlineData(false, "PUT", 1, false)]
+    public async Task Only_a_brief_route_with_a_short_body_stays_on_the_IO_thread(
+        bool isBrief, string method, int? length, bool stays)
     {
         IoThread thread = IoThreadGroup.Http.Next();
         bool? hasStayed = null;
         var route = new HttpRoute("", RecordThread) { IsBrief = isBrief };
-        var context = new DefaultHttpContext { Request = { Method = "PUT", ContentLength = length } };
+        var context = new DefaultHttpContext { Request = { Method = method, ContentLength = length } };
         context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget = "/key";
         context.Features.Set<IHttpRequestBodyDetectionFeature>(new WithBody());
 

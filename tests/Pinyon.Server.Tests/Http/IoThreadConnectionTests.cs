@@ -144,6 +144,40 @@ public sealed class IoThreadConnectionTests : IAsyncLifetime
         received.Length.ShouldBe(1 << 20);
     }
 
+    [Fact(Skip = "needs epoll", SkipUnless = nameof(IsSupported))]
+    public async Task A_value_follows_the_flushed_bytes_without_entering_the_pipe()
+    {
+        byte[] value = Segments.Bytes(5_000);
+        await _connection.Output.WriteAsync("head"u8.ToArray(), Cancellation);
+
+        _connection.Writer.Send(Segments.InTwo(value)).ShouldBe(value.Length);
+        _connection.Writer.ReportSent(_connection.Output, value.Length);
+        await _connection.DisposeAsync();
+
+        var received = new MemoryStream();
+        await using var stream = new NetworkStream(_client);
+        await stream.CopyToAsync(received, Cancellation);
+        received.ToArray().ShouldBe([.. "head"u8, .. value]);
+    }
+
+    [Fact(Skip = "needs epoll", SkipUnless = nameof(IsSupported))]
+    public async Task A_read_fills_its_destination_and_leaves_later_bytes_to_the_next_read()
+    {
+        byte[] value = Segments.Bytes(5_000);
+        byte[] destination = new byte[value.Length];
+        _client.Send([.. value, .. "next"u8]);
+        await Wait.UntilAsync(() => _connection.Reader.Available == value.Length + 4);
+
+        _connection.Reader.Destination = Segments.InTwo(destination);
+        ReadResult placeholder = await _connection.Input.ReadAsync(Cancellation);
+        _connection.Input.AdvanceTo(placeholder.Buffer.End);
+        _connection.Reader.Destination = default;
+
+        placeholder.Buffer.Length.ShouldBe(value.Length);
+        destination.ShouldBe(value);
+        (await _connection.Input.ReadAsync(Cancellation)).Buffer.ToArray().ShouldBe([.. "next"u8]);
+    }
+
     // Leaves a random part of each read unconsumed, as a parser does with an incomplete line.
     private async Task EchoAsync(Random random, bool onIoThread)
     {

@@ -63,43 +63,25 @@ public sealed class StreamingResponseTests
     [Fact]
     public Task A_client_that_does_not_read_a_value_is_disconnected() =>
         ShouldAbortAsync((streaming, context) =>
-            streaming.SendAsync(context, new MemoryStream(new byte[10 << 20]), 10 << 20));
+            streaming.SendAsync(context, new CacheEntry { Stream = new MemoryStream(new byte[10 << 20]) }, 10 << 20));
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Medium_values_go_out_in_one_write_until_slow_clients_hold_all_their_memory(bool isText)
+    public async Task A_client_that_does_not_read_has_one_chunk_buffered(bool isText)
     {
-        const int Length = 200_000;
-        var streaming = new StreamingResponse(_time, new MemoryBudget(8 * 2 * Length));
-        var entry = new CacheEntry { Bytes = Encoding.ASCII.GetBytes(new string('x', Length)) };
-        var framing = new ValueFraming(Prefix: default, Suffix: default, IsEscaped: isText);
-        var clients = new Queue<(PipeReader Output, Task Sending)>();
+        var entry = new CacheEntry { Bytes = Encoding.ASCII.GetBytes(new string('x', 200_000)) };
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+        var context = new DefaultHttpContext();
+        context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
 
-        long[] buffered = [await StartAsync(), await StartAsync(), await StartAsync()];
-        (PipeReader first, Task sending) = clients.Dequeue();
-        await first.CompleteAsync();
+        Task sending = new StreamingResponse(_time)
+            .SendAsync(context, entry, buffer: null, ValueFraming.None with { IsEscaped = isText });
+
+        ReadResult buffered = await pipe.Reader.ReadAsync(TestContext.Current.CancellationToken);
+        buffered.Buffer.Length.ShouldBeLessThanOrEqualTo(64 << 10);
+        await pipe.Reader.CompleteAsync();
         await sending;
-
-        buffered[..2].ShouldBe([Length, Length]);
-        buffered[2].ShouldBeLessThanOrEqualTo(64 << 10);
-        (await StartAsync()).ShouldBe(Length, "a finished response has released its memory");
-
-        // Starts a response whose client reads nothing, and returns the bytes that it has buffered.
-        async Task<long> StartAsync()
-        {
-            var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
-            var context = new DefaultHttpContext();
-            context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
-            clients.Enqueue((pipe.Reader, SendValueAsync(context)));
-            return (await pipe.Reader.ReadAsync(TestContext.Current.CancellationToken)).Buffer.Length;
-        }
-
-        async Task SendValueAsync(HttpContext context)
-        {
-            using ValueBuffer buffer = streaming.CreateBuffer();
-            await streaming.SendAsync(context, entry, buffer, framing);
-        }
     }
 
     [Fact]
@@ -213,9 +195,8 @@ public sealed class StreamingResponseTests
         CacheEntry entry = inMemory
             ? new CacheEntry { Bytes = value, Version = 1 }
             : new CacheEntry { Version = 1, Stream = new PartialReadStream(value) };
-        var streaming = new StreamingResponse(_time);
-        using ValueBuffer buffer = streaming.CreateBuffer();
-        await streaming.SendAsync(context, entry, buffer, new("\""u8.ToArray(), "\""u8.ToArray(), isText));
+        var framing = new ValueFraming("\""u8.ToArray(), "\""u8.ToArray(), isText);
+        await new StreamingResponse(_time).SendAsync(context, entry, buffer: null, framing);
         return body.ToArray();
     }
 

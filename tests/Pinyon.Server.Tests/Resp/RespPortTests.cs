@@ -155,6 +155,30 @@ public sealed class RespPortTests : IDisposable
         _timeout.Dispose();
     }
 
+    [Fact]
+    public async Task Large_values_keep_their_place_among_other_replies_and_stay_muted()
+    {
+        await using WebApplication app = await StartAsync();
+        await using Stream client = await ConnectAsync();
+        byte[] bulk = [.. "$900000\r\n"u8, .. Segments.Bytes(900_000), .. "\r\n"u8];
+        byte[] commands =
+        [
+            .. "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n"u8, .. bulk,
+            .. "GET k\r\nPING\r\nCLIENT REPLY SKIP\r\nGET k\r\nMGET k k\r\nMULTI\r\nGET k\r\nEXEC\r\nQUIT\r\n"u8,
+        ];
+
+        await client.WriteAsync(commands, _timeout.Token);
+
+        var replies = new MemoryStream();
+        await client.CopyToAsync(replies, _timeout.Token);
+        byte[] expected =
+        [
+            .. "+OK\r\n"u8, .. bulk, .. "+PONG\r\n*2\r\n"u8, .. bulk, .. bulk,
+            .. "+OK\r\n+QUEUED\r\n*1\r\n"u8, .. bulk, .. "+OK\r\n"u8,
+        ];
+        replies.ToArray().AsSpan().CommonPrefixLength(expected).ShouldBe(expected.Length);
+    }
+
     private async Task<WebApplication> StartAsync(params string[] flags)
     {
         WebApplication app = ServerHost.Build(_machine.OptionsOf(

@@ -31,6 +31,8 @@ public sealed class RestServer : IAsyncLifetime
     /// <summary>The value of <c>--groups</c> in place of the three usual groups, or null.</summary>
     public string? Groups { get; init; }
 
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     public WebApplication App => _app ?? throw new InvalidOperationException("The server has not started.");
 
     internal RestClient Client => field ??= new RestClient(new Uri($"http://127.0.0.1:{_port}"));
@@ -51,7 +53,7 @@ public sealed class RestServer : IAsyncLifetime
             "--max-body", $"{MaxBodyBytes}",
             "--groups", Groups ?? $"default,other,files=file:{_machine.Directory}", .. Flags,
         ]);
-        _app = ServerHost.Build(options);
+        _app = ServerHost.Build(options, Time);
         await _app.StartAsync(Cancellation);
     }
 

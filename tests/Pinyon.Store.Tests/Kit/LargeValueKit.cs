@@ -1,3 +1,4 @@
+using System.Buffers;
 using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests.Kit;

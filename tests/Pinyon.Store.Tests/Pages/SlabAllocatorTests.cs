@@ -64,8 +64,10 @@ public sealed class SlabAllocatorTests
         var second = new SlabAllocator(new PageSource(region, 2), _classes, Limit);
         int sizeClass = Fragment(first);
         FillWarmPages(first);
+        Tick(first, times: 2);
 
         uint[] moved = MoveBlocksOfOnePage(first, sizeClass);
+        Tick(first, times: 2);
         uint rented = second.Allocate(sizeClass);
 
         moved.ShouldContain(rented);
@@ -99,6 +101,22 @@ public sealed class SlabAllocatorTests
         _pages.AvailablePages.ShouldBe(Limit - 1);
     }
 
+    [Fact]
+    public void Empty_pages_stay_warm_while_writes_need_them_and_are_released_after_an_idle_tick()
+    {
+        for (int i = 0; i < 3; i++)
+        {
+            FillWarmPages(_pages);
+            Tick(_pages, times: 1);
+            _pages.WarmPages.ShouldBe(Limit / 2);
+        }
+
+        Tick(_pages, times: 1);
+
+        _pages.WarmPages.ShouldBe(16);
+        ShouldBeSound(_pages, "after releasing");
+    }
+
     private static uint[] Allocate(SlabAllocator pages, int sizeClass, int count) =>
         [.. Enumerable.Range(0, count).Select(_ => pages.Allocate(sizeClass))];
 
@@ -116,7 +134,11 @@ public sealed class SlabAllocatorTests
         return sizeClass;
     }
 
-    // Afterwards, the allocator returns a page that becomes empty to its region.
+    private static void Tick(SlabAllocator pages, int times)
+    {
+        for (int i = 0; i < times; i++) pages.ReleaseUnusedPages();
+    }
+
     private void FillWarmPages(SlabAllocator pages) =>
         Array.ForEach(Allocate(pages, _classes.FullSegmentClass, Limit / 2), pages.Free);
 

@@ -1,3 +1,4 @@
+using System.Buffers;
 using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests.Properties;
@@ -93,6 +94,6 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
     {
         if (!store.TryPin(new EntryKey(Name.Bytes()), now, out EntryPin? pinned)) return null;
         using EntryPin pin = pinned;
-        return System.Text.Encoding.UTF8.GetString(System.Buffers.BuffersExtensions.ToArray(pin.Bytes));
+        return System.Text.Encoding.UTF8.GetString(pin.Bytes.ToArray());
     }
 }

@@ -219,7 +219,9 @@ public sealed class RequestBodyReaderTests
         using var responses = new StreamReader(stream);
         stream.Write("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n"u8);
 
-        (await time.First.Task.WaitAsync(token))();
+        Action fire = await time.First.Task.WaitAsync(token);
+        time.Advance(TransferTimeout.ForSize(0));
+        fire();
 
         (await responses.ReadLineAsync(token)).ShouldBe("HTTP/1.1 408 Request Timeout");
         stream.Write("xGET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"u8);
