@@ -76,6 +76,9 @@ internal sealed class SharedBudget
     /// </summary>
     public Action<long>? WriteEvicted { get; set; }
 
+    /// <summary>Whether at least an eighth of the stores' memory is unused.</summary>
+    public bool HasSpareMemory => Array.TrueForAll(_pools, static pool => pool.SparePages >= pool.PageCount / 8);
+
     /// <inheritdoc cref="UnevictableQuota.IsFull"/>
     public bool IsFull => UnevictableQuota.IsFull;
 

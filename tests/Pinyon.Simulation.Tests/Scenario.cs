@@ -23,6 +23,9 @@ internal sealed record Scenario(string Name)
     /// <summary>Whether each process chooses its own replica count, and whether it has a near cache.</summary>
     public bool HasMixedSettings { get; init; }
 
+    /// <summary>Whether no key is hot, and nodes instead ask for copies of the keys that they read again.</summary>
+    public bool CopiesRepeatedReads { get; init; }
+
     /// <summary>Whether each group keeps all of its keys on one member.</summary>
     public bool HasSingleOwners { get; init; }
 

@@ -30,6 +30,10 @@ internal static class ScenarioKinds
         MoreGets = 0.75,
     };
 
+    /// <summary>Replaces the copies of hot keys with those of repeated reads.</summary>
+    public static Scenario Repeating(Scenario scenario) =>
+        scenario with { CopiesRepeatedReads = true, MoreGets = 0.75 };
+
     /// <summary>Adds one replica of every entry, and the near cache.</summary>
     public static Scenario Replicas(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 1);
 
@@ -406,7 +410,7 @@ internal static class ScenarioKinds
             new GroupOptions
             {
                 Name = PinyonNodeOptions.DefaultGroup,
-                NearCacheMinReadsPerSecond = hotReads,
+                ExplicitMinReads = hotReads is 100 ? null : hotReads, // so that a group with a loader has its default
                 ReplicaCount = replicas,
             },
         ],

@@ -329,6 +329,13 @@ internal sealed class World : IAsyncDisposable
             group.UseHashTags = Scenario.HasPipelines;
             group.Placement = Scenario.HasSingleOwners ? GroupPlacement.SingleOwner : GroupPlacement.Sharded;
         }
+
+        foreach (GroupOptions group in options.Groups.Where(_ => Scenario.CopiesRepeatedReads))
+        {
+            group.NearCacheMinReadsPerSecond = double.MaxValue;
+            group.NearCacheRepeatedReads = true;
+        }
+
         foreach (GroupOptions group in options.Groups.Where(_ => Scenario.HasMixedSettings))
         {
             group.ReplicaCount = Random.Next(3);

@@ -120,6 +120,12 @@ internal static class Worlds
         new("members-slow-loaders", static basis => WithSlowLoads(ChangingWithLoaders(basis, 1, replicas: 0))),
         new("big-copies", static basis => WithLargeValues(WithApplications(WithNearCache(basis)))),
         new("members-big-copies", static basis => WithLargeValues(ChangingWithNearCache(basis, 1, replicas: 1))),
+
+        new("repeats", static basis => Repeating(WithNearCache(basis))),
+        new("repeats-loaders", static basis => Repeating(WithLoaders(basis, Origin))),
+        new("repeats-members", static basis => Repeating(ChangingWithNearCache(basis, 1, replicas: 1))),
+        new("repeats-pipelines", static basis => Repeating(Transact(WithNearCache(basis)))),
+        new("repeats-big", static basis => Repeating(WithLargeValues(WithApplications(WithNearCache(basis))))),
     ];
 
     /// <summary>The kinds in which members change while others are lost, in every round.</summary>

@@ -7,7 +7,7 @@ namespace Pinyon.Simulation.Tests;
 [Trait("Seeds", "many")]
 public sealed class WorldsTests(ITestOutputHelper output)
 {
-    private static readonly int Count = Tier.Size(usual: 190, full: 480, release: 1500);
+    private static readonly int Count = Tier.Size(usual: 200, full: 480, release: 1500);
 
     [Fact]
     [Trait("Tier", "integration")]

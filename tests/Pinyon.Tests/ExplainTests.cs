@@ -95,7 +95,8 @@ public sealed class ExplainTests : IAsyncDisposable
         await On('a').GetAsync(key, Cancellation);
         await On('a').GetAsync(key, Cancellation);
         _cluster.Transport.BeforeDelivery = (_, _) => throw new IOException("no answer");
-        await Should.ThrowAsync<CacheException>(async () => await On('a').GetAsync(key, Cancellation));
+        CacheKey uncopied = TestCluster.KeysOf(_cluster["a"], "b").ElementAt(1);
+        await Should.ThrowAsync<CacheException>(async () => await On('a').GetAsync(uncopied, Cancellation));
 
         GroupStatistics owner = On('b').Statistics;
         GroupStatistics caller = On('a').Statistics;

@@ -4,7 +4,7 @@ namespace Pinyon.Peering.Codecs;
 
 /// <summary>
 /// Wire format: start u32, whose highest bit means "from the end" | maximum length u32 | private u8 | marks u8 |
-/// load ticket u64, if it is marked.
+/// load ticket u64, if it is marked | wanted version u64, if it is marked.
 /// </summary>
 internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
 {
@@ -18,6 +18,7 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
         LoadTicket = 2,
         NeedsFreePermit = 4,
         LendsPermit = 8,
+        WantedVersion = 16,
     }
 
     public override PeerReadOptions? Read(ref MessageReader message)
@@ -32,6 +33,7 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
             IsPrivate = isPrivate,
             IsLoadOverdue = marks.HasFlag(Marks.LoadOverdue),
             LoadTicket = marks.HasFlag(Marks.LoadTicket) ? message.ReadUInt64() : 0,
+            WantedVersion = marks.HasFlag(Marks.WantedVersion) ? message.ReadUInt64() : 0,
             Nesting = (marks & (Marks.NeedsFreePermit | Marks.LendsPermit)) switch
             {
                 Marks.None => LoadNesting.None,
@@ -48,10 +50,12 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
         message.Write(detail.IsPrivate);
         Marks marks = (detail.IsLoadOverdue ? Marks.LoadOverdue : Marks.None)
             | (detail.LoadTicket == 0 ? Marks.None : Marks.LoadTicket)
+            | (detail.WantedVersion == 0 ? Marks.None : Marks.WantedVersion)
             | (detail.Nesting is LoadNesting.NeedsFreePermit ? Marks.NeedsFreePermit : Marks.None)
             | (detail.Nesting is LoadNesting.LendsPermit ? Marks.LendsPermit : Marks.None);
         message.Write((byte)marks);
         if (detail.LoadTicket != 0) message.Write(detail.LoadTicket);
+        if (detail.WantedVersion != 0) message.Write(detail.WantedVersion);
     }
 }
 

@@ -48,6 +48,9 @@ internal sealed class PagePool
     private PoolAccount[] _accounts = [];
     private int _freePages;
 
+    /// <summary>The pages that shards held without needing them at the last tick.</summary>
+    private int _unusedPages;
+
     /// <summary>Reserves the address space for a pool.</summary>
     /// <param name="bytes">The memory for the pages and their bookkeeping, in bytes.</param>
     /// <param name="pageBytes">The size of a page, in bytes.</param>
@@ -61,6 +64,9 @@ internal sealed class PagePool
     public int PageCount { get; }
 
     public PageRegion Region { get; }
+
+    /// <summary>The approximate number of pages that a shard could get without any eviction.</summary>
+    public int SparePages => Volatile.Read(ref _freePages) + Volatile.Read(ref _unusedPages);
 
     /// <summary>Replaces the accounts that compete for the pool's pages, and recomputes all guarantees.</summary>
     /// <param name="accounts">The accounts.</param>
@@ -195,11 +201,14 @@ internal sealed class PagePool
         using (_lock.Enter())
         {
             if (_leavingMembers.Count > 0) _leavingMembers.RemoveAll(TryFreeAllPages);
+            int unusedPages = 0;
             foreach (PoolMember member in _members)
             {
-                member.Tick();
+                unusedPages += member.Tick();
                 member.IsDenied = false;
             }
+
+            _unusedPages = unusedPages;
         }
     }
 
@@ -339,6 +348,7 @@ internal sealed class PagePool
     {
         if (releasedPages == 0) return false;
         Charge(member, -releasedPages);
+        _unusedPages = Math.Max(_unusedPages - releasedPages, 0);
         member.IsDenied = false;
         return true;
     }

@@ -57,5 +57,6 @@ internal abstract class PoolMember(PoolAccount account, short ownerId) : PageHol
     public abstract bool TryReleaseAllPages();
 
     /// <summary>Determines whether the shard has pages for <see cref="ReleaseUnusedPages"/> to give up.</summary>
-    public abstract void Tick();
+    /// <returns>The number of whole pages that the shard holds without needing them.</returns>
+    public abstract int Tick();
 }

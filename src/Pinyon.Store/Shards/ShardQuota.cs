@@ -168,7 +168,7 @@ internal sealed class ShardQuota : PoolMember
         }
     }
 
-    public override void Tick()
+    public override int Tick()
     {
         using (_shardLock.Enter())
         {
@@ -176,6 +176,7 @@ internal sealed class ShardQuota : PoolMember
             _wasShort = false;
             if (mayOffer) _reclaimer.TrimPolicy();
             _offersPages = mayOffer && HasUnusedPages();
+            return mayOffer ? Math.Max(_reclaimer.UnusedPages - HeadroomPages, 0) : 0;
         }
     }
 

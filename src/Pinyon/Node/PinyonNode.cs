@@ -138,8 +138,14 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             // 2. The groups: their local parts, and the routers through which callers reach any member.
             _keyHistory = new KeyHistory(options.MemoryBytes);
             var patterns = new ConfiguredPatterns([.. options.KeyPatterns]);
+            TrackingMemory = new(options.MemoryPlan.GetTrackingBytes(options.MemoryBytes), parent: requestMemory);
             var shared = new GroupResources(
-                _memory, options.MemoryPlan, Replication, options.ReplicaTimeout, _keyHistory, patterns);
+                _memory, options.MemoryPlan, Replication, options.ReplicaTimeout, _keyHistory, patterns)
+            {
+                TrackingMemory = TrackingMemory,
+                RecentReads = new RecentReadTable(TrackingMemory),
+                CopiesRepeatedReads = !isClient && options.RequestTimeout >= RepeatedReadPolicy.MinRequestTimeout,
+            };
             LocalGroup[] declared = [.. options.Groups.Select(
                 group => _components.Add(new LocalGroup(group, hasShare: true, shared, Atomic, Views, Context)))];
             LocalGroups = _components.Add(new GroupRegistry(
@@ -282,6 +288,9 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
     /// <summary>The limits on memory used by messages that are sent to and received from other members.</summary>
     internal MessageBudgets Budgets { get; }
+
+    /// <inheritdoc cref="GroupResources.TrackingMemory"/>
+    internal MemoryBudget TrackingMemory { get; }
 
     /// <summary>The handler to which the transport passes requests from other members.</summary>
     internal IPeerHandler Handler { get; }

@@ -200,6 +200,7 @@ internal sealed record MessageKind(
         yield return new(PeerOperation.Load, "g", header, [item with { ReadOptions = nested }]);
         nested = nested with { Nesting = LoadNesting.LendsPermit };
         yield return new(PeerOperation.Load, "g", header with { LoadDepth = 4 }, [item with { ReadOptions = nested }]);
+        yield return new(PeerOperation.Get, "g", header, [item with { ReadOptions = new() { WantedVersion = 7 } }]);
 
         var frame = new ByteWriter();
         SharedFrame.Write("a"u8, "b"u8, timeToLive: 1, detail: null, startsBatch: true, frame);

@@ -7,14 +7,16 @@ namespace Pinyon.Tests.NearCaching;
 /// <summary>
 /// Tests the end of a write: which lease holders stay tracked, and that near caching is granted again.
 /// </summary>
-public sealed class NearCacheWriteScopeTests
+public sealed class NearCacheWriteScopeTests : IDisposable
 {
     private const ulong Holder = 2;
 
     private readonly PeerItem[] _items = [new("k")];
     private static readonly KeyLockTable Locks = new(new MonotonicTime(TimeProvider.System));
 
-    private readonly TrackingTable _table = new(bytes: 100 * TrackingTable.BytesPerRecord, Locks);
+    private readonly TrackingTable _table = new(new MemoryBudget(1 << 20), Locks, countEntries: () => 0);
+
+    public void Dispose() => _table.Dispose();
 
     [Theory]
     [InlineData(true, Holder)] // the lease holder may have missed the invalidation, so the next write repeats it
@@ -39,5 +41,5 @@ public sealed class NearCacheWriteScopeTests
         Enumerable.Range(0, 4).Any(_ => Grant()).ShouldBeTrue("it is over, and reads buy back what it cost");
     }
 
-    private bool Grant() => _table.TryGrant(_items[0].Key.Hash, slot: 0, Holder, isHot: true, now: 100);
+    private bool Grant() => _table.TryGrant(_items[0].Key.Hash, slot: 0, Holder, GrantReason.HotKey, now: 100);
 }

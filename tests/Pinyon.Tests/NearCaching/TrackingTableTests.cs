@@ -1,6 +1,8 @@
+using Pinyon.Configuration;
 using Pinyon.Entries;
 using Pinyon.NearCaching;
 using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.NearCaching;
 
@@ -15,21 +17,93 @@ public sealed class TrackingTableTests
 
     private static readonly KeyLockTable Locks = new(new MonotonicTime(TimeProvider.System));
 
-    private readonly TrackingTable _table = new(bytes: 1 << 20, Locks);
+    private readonly MemoryBudget _memory = new(1 << 20);
+    private readonly TrackingTable _table;
+
+    public TrackingTableTests() => _table = CreateTable();
 
     [Fact]
-    public void Extended_grants_leave_a_quarter_of_the_table_to_keys_that_become_hot_later()
+    public void Each_priority_leaves_a_part_of_the_shared_budget_to_the_higher_ones()
     {
         const long Hour = ExpirationPolicy.MaxL1Lifetime;
-        var table = new TrackingTable(bytes: 20 * TrackingTable.BytesPerRecord, Locks);
+        TrackingTable objects = CreateTable();
+        TrackingTable hot = CreateTable();
 
-        int extended = Enumerable.Range(0, 100).Count(key => table.TryGrant((ulong)key, slot: 0, B, isHot: true, now: 0)
-            && table.ExtendGrant((ulong)key, B, Hour, now: 0) == Hour);
+        int repeated = Fill(_table, GrantReason.RepeatedRead);
+        GetUsedShare().ShouldBe(0.5, tolerance: 0.01);
 
-        extended.ShouldBe(15);
-        table.TryGrant(keyHash: 100, slot: 0, B, isHot: true, now: 20_000).ShouldBeTrue();
-        table.TryGrant(keyHash: 0, slot: 0, B, isHot: true, now: 20_000).ShouldBeTrue();
-        table.GetHolders(keyHash: 0, now: Hour).ShouldBe(B);
+        for (ulong key = 0; objects.TryGrant(key, slot: 0, B, GrantReason.L1, now: 0); key++)
+        {
+            if (key == 0) objects.Sweep(now: 0);
+            (objects.ExtendGrant(key, B, Hour, now: 0) == Hour).ShouldBe(GetUsedShare() <= 0.75);
+        }
+
+        GetUsedShare().ShouldBe(0.875, tolerance: 0.01);
+        Fill(hot, GrantReason.HotKey).ShouldBeGreaterThan(1500);
+        GetUsedShare().ShouldBeInRange(0.99, 1);
+        _table.Count.ShouldBe(repeated, "no record with a holder is dropped");
+        (_table.Refusals, objects.Refusals, hot.Refusals).ShouldBe((1, 1, 1));
+        objects.GetHolders(keyHash: 1, now: Hour).ShouldBe(B);
+    }
+
+    [Fact]
+    public void A_group_has_about_one_record_for_each_entry()
+    {
+        int entries = 0;
+        var table = new TrackingTable(_memory, Locks, () => entries);
+        int surplus = Fill(table, GrantReason.HotKey);
+        GetUsedShare().ShouldBeLessThan(0.1);
+
+        entries = 5000;
+        table.Sweep(now: 0);
+        Fill(table, GrantReason.HotKey);
+
+        table.Count.ShouldBe(5000 + surplus);
+    }
+
+    [Fact]
+    public void Disposing_a_table_returns_its_memory_but_keeps_its_holders()
+    {
+        Fill(_table, GrantReason.HotKey);
+
+        _table.Dispose();
+        _table.Dispose();
+
+        Grant(B, now: 20_000, key: ulong.MaxValue).ShouldBeFalse();
+        _memory.UsedBytes.ShouldBe(0);
+        _table.GetHolders(keyHash: 1, now: 0).ShouldBe(B);
+    }
+
+    [Fact]
+    public void The_copy_of_a_repeated_read_is_not_renewed_unless_its_holder_asks()
+    {
+        _table.TryGrant(Key, slot: 0, B, GrantReason.RepeatedRead, now: 100).ShouldBeTrue();
+
+        Grant(B, now: 10_200, isHot: false).ShouldBeFalse();
+        _table.TryGrant(Key, slot: 0, B, GrantReason.RepeatedRead, now: 10_200).ShouldBeTrue();
+    }
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void The_full_table_of_an_application_is_scanned_and_swept_completely()
+    {
+        var memory = new MemoryBudget(MemoryPlan.Largest.GetTrackingBytes(entryBytes: 256 << 20));
+        var table = new TrackingTable(memory, Locks, countEntries: () => long.MaxValue / 2);
+        var random = new Random(1);
+        while (table.TryGrant((ulong)random.NextInt64(), random.Next(KeySlot.Count), B, GrantReason.HotKey, now: 0))
+        {
+            if (table.Count == 1) table.Sweep(now: 0);
+        }
+
+        int count = table.Count;
+
+        ulong holders = table.BeginSlotWrite(SlotSet.Of([.. Enumerable.Range(0, 4096)]), now: 0, out SlotSet copied);
+        table.EndSlotWrite(copied, holders);
+        for (int i = 0; i < TrackingTable.SweepsPerCycle; i++) table.Sweep(now: 20_000);
+
+        count.ShouldBeGreaterThan(500_000);
+        (holders, copied.Count).ShouldBe((B, 4096));
+        (table.Count, memory.UsedBytes).ShouldBe((0, 0));
     }
 
     [Fact]
@@ -124,18 +198,13 @@ public sealed class TrackingTableTests
     [Fact]
     public void A_full_table_rejects_new_keys_until_records_expire()
     {
-        var table = new TrackingTable(bytes: 10 * TrackingTable.BytesPerRecord, Locks);
-        for (ulong key = 0; key < 10; key++)
-        {
-            table.TryGrant(key, slot: 0, B, isHot: true, now: 5000).ShouldBeTrue();
-        }
+        ulong refused = (ulong)Fill(_table, GrantReason.HotKey);
 
-        table.TryGrant(10, slot: 0, B, isHot: true, now: 5000).ShouldBeFalse();
-        table.TryGrant(9, slot: 0, C, isHot: true, now: 5000).ShouldBeTrue("tracked keys can have more lease holders");
-        table.BeginWrite(10, now: 5000).ShouldBe(0ul);
-        table.EndWrite(10, invalidatedHolders: 0);
-        table.TryGrant(10, slot: 0, B, isHot: true, now: 16_000).ShouldBeTrue();
-        table.Count.ShouldBe(1);
+        Grant(B, now: 5000, key: refused).ShouldBeFalse();
+        Grant(C, now: 5000, key: 9).ShouldBeTrue("tracked keys can have more lease holders");
+        _table.BeginWrite(refused, now: 5000).ShouldBe(0ul);
+        _table.EndWrite(refused, invalidatedHolders: 0);
+        Grant(B, now: 16_000, key: refused).ShouldBeTrue();
     }
 
     [Fact]
@@ -162,16 +231,32 @@ public sealed class TrackingTableTests
             Grant(B, now: 0, key: key);
         }
 
-        for (int i = 0; i < 256; i++)
+        for (int i = 0; i < TrackingTable.SweepsPerCycle; i++)
         {
             _table.Sweep(now: 20_000);
         }
 
-        _table.Count.ShouldBe(0);
+        (_table.Count, _memory.UsedBytes).ShouldBe((0, 0));
     }
 
+    // Grants new keys until the first refusal, and returns their number.
+    private static int Fill(TrackingTable table, GrantReason reason)
+    {
+        int before = table.Count;
+        while (table.TryGrant((ulong)table.Count, slot: 0, B, reason, now: 0))
+        {
+            if (table.Count == 1) table.Sweep(now: 0); // The table learns the number of entries.
+        }
+
+        return table.Count - before;
+    }
+
+    private TrackingTable CreateTable() => new(_memory, Locks, countEntries: () => 1_000_000);
+
+    private double GetUsedShare() => (double)_memory.UsedBytes / _memory.MaxBytes;
+
     private bool Grant(ulong holder, long now, bool isHot = true, ulong key = Key) =>
-        _table.TryGrant(key, slot: 0, holder, isHot, now);
+        _table.TryGrant(key, slot: 0, holder, isHot ? GrantReason.HotKey : GrantReason.None, now);
 
     private bool GrantOften(ulong holder, ulong key = Key) =>
         Enumerable.Range(0, 10).Any(_ => Grant(holder, now: 250, key: key));

@@ -187,7 +187,7 @@ public sealed class GroupOptions
     /// </summary>
     /// <remarks>
     /// A write invalidates the near-cache entries of its key before it is acknowledged. The near cache is guaranteed
-    /// 1/8 of the group's memory, and lends the part that it does not use. Tracking lease holders takes up to 1/64.
+    /// 1/8 of the group's memory, and lends the part that it does not use.
     /// </remarks>
     public bool EnableNearCache { get; set; } = true;
 
@@ -200,7 +200,22 @@ public sealed class GroupOptions
     /// ten seconds, and an invalidation that each write must wait for. A read of a value above 64 KB counts once for
     /// every 16 KB.
     /// </remarks>
-    public double NearCacheMinReadsPerSecond { get; set; } = 100;
+    public double NearCacheMinReadsPerSecond
+    {
+        get => ExplicitMinReads ?? 100;
+        set => ExplicitMinReads = value;
+    }
+
+    /// <summary>
+    /// Whether this node also keeps a copy of any key of another member that it reads twice within ten seconds, while
+    /// an eighth of its memory is free. The default is null, which means yes for a member in a group with a loader,
+    /// unless <see cref="NearCacheMinReadsPerSecond"/> is set or the request timeout is below 2.5 seconds.
+    /// </summary>
+    /// <remarks>
+    /// It needs <see cref="EnableNearCache"/>, and may differ between nodes. After a node is killed or freezes, a write
+    /// of a key that the node has copied waits for up to 1.34 seconds.
+    /// </remarks>
+    public bool? NearCacheRepeatedReads { get; set; }
 
     /// <summary>
     /// Whether keys with the same hash tag have the same owner. The hash tag is the text between a key's first
@@ -284,6 +299,9 @@ public sealed class GroupOptions
 
     /// <summary>The <see cref="LoadTimeout"/> if the application has set it, or else null.</summary>
     internal TimeSpan? ExplicitLoadTimeout { get; set; }
+
+    /// <summary>The <see cref="NearCacheMinReadsPerSecond"/> if the application has set it, or else null.</summary>
+    internal double? ExplicitMinReads { get; set; }
 
     /// <summary>Whether each load is known to need a connection to a database.</summary>
     internal bool LoadsFromDatabase { get; set; }

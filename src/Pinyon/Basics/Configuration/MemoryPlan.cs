@@ -26,8 +26,8 @@ internal sealed record MemoryPlan
     //   tracked keys, and watched keys      1/32 each
     //   request memory                      the rest, about 2/5
     //
-    // The request memory is the parent MemoryBudget of the budgets for bodies, buffers, collections and messages. Their
-    // sizes below are maximums, which they reach only while the parent has memory to lend.
+    // The request memory is the parent MemoryBudget of the budgets for bodies, buffers, collections, messages and the
+    // tracking of copies. Their sizes below are maximums, which they reach only while the parent has memory to lend.
     //
     // docs/operate/sizing.md lists the results for common container sizes.
 
@@ -274,6 +274,12 @@ internal sealed record MemoryPlan
     /// </summary>
     public long GetExtraConnectionBytes(int maxConnections) =>
         Math.Max(WorkingBytes / 8, maxConnections * BytesPerConnection / 2);
+
+    /// <summary>
+    /// Returns the part of the request memory that tracks copies, on a node with a given budget for entries. Its upper
+    /// bound, for about five million keys, limits the time for which a migration or a clear scans the records.
+    /// </summary>
+    public long GetTrackingBytes(long entryBytes) => Math.Min(Math.Min(entryBytes, WorkingBytes) / 8, 256 * Megabyte);
 
     /// <summary>Returns the size of the output cache's L1 cache, on a node with a given budget for entries.</summary>
     public long GetPageL1Bytes(long entryBytes) => Math.Min(L1Bytes, entryBytes / 4);

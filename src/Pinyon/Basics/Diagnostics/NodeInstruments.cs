@@ -170,6 +170,9 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupCounter("pinyon.near_cache.granted", "{entry}",
             "Entries that this node allowed other members to store in their near caches.",
             group => group.NearCache.Granted);
+        AddGroupCounter("pinyon.near_cache.refused", "{entry}",
+            "Copies that this node refused for lack of memory to track them.",
+            group => group.NearCache.Refused);
         AddGroupCounter("pinyon.near_cache.invalidations", "{entry}",
             "Near-cache invalidations sent by this node, counted per key and lease holder.",
             group => group.NearCache.Invalidations);

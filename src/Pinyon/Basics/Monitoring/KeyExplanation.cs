@@ -80,7 +80,7 @@ public sealed record KeyExplanation
     public TimeSpan? TimeToLive { get; init; }
 
     /// <summary>
-    /// Whether other nodes may put the entry in their near caches. A key is hot if its owner sees at least
+    /// Whether the key is hot, so that all nodes may copy it. It is if its owner or this node's near cache serves
     /// <see cref="GroupOptions.NearCacheMinReadsPerSecond"/> reads per second, or if it was written with
     /// <see cref="CacheValue.IsHot"/>.
     /// </summary>

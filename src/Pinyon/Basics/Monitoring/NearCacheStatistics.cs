@@ -30,6 +30,11 @@ public readonly record struct NearCacheStatistics
     public long Granted { get; init; }
 
     /// <summary>
+    /// The number of copies that this node, as a key's owner, refused because it had no memory for tracking them.
+    /// </summary>
+    public long Refused { get; init; }
+
+    /// <summary>
     /// The number of near-cache invalidation messages that this node sent as an owner, counted once per lease holder.
     /// </summary>
     public long Invalidations { get; init; }

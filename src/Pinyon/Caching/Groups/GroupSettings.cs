@@ -43,6 +43,11 @@ internal static class GroupSettings
         number => (ulong)number,
         value => value == 0 ? null : value.ToString("x16", InvariantCulture));
 
+    private static readonly SettingType<bool?> OptionalSwitch = new(
+        isOn => isOn switch { null => 0, true => 1, false => -1 },
+        number => number == 0 ? null : number > 0,
+        isOn => isOn switch { null => null, true => "on", false => "off" });
+
     // A valid optional value is never zero, so zero can stand for null.
     private static readonly SettingType<int?> OptionalInteger = new(
         value => value ?? 0,
@@ -161,6 +166,10 @@ internal static class GroupSettings
         Tracking,
         Choice,
         Origin,
+        OptionalSwitch.Bind(nameof(GroupOptions.NearCacheRepeatedReads),
+            group => group.NearCacheRepeatedReads, (group, value) => group.NearCacheRepeatedReads = value,
+            "Whether a node with free memory also copies any key that it reads twice within ten seconds. It is on "
+            + "with an origin, unless `near-cache-min-reads` is set."),
     ];
 
     /// <summary>The settings whose differences between members are reported.</summary>
@@ -188,8 +197,13 @@ internal static class GroupSettings
             setting.Set(options, GetDefault(setting));
         }
 
-        // A definition does not say whether its member has set the timeout.
+        // A definition does not say whether its member has set the timeout or the read rate.
         if (options.LoadTimeout == Defaults.LoadTimeout) options.ExplicitLoadTimeout = null;
+        if (options.NearCacheMinReadsPerSecond.Equals(Defaults.NearCacheMinReadsPerSecond))
+        {
+            options.ExplicitMinReads = null;
+        }
+
         options.Unset = definition.Unset;
         return options;
     }

@@ -60,6 +60,7 @@ internal static class SettingsComparer
         [
             .. from setting in settings
             where setting.Name is not nameof(GroupOptions.AuditRatio) // Each node may audit as much as it likes.
+            where setting.Name is not nameof(GroupOptions.NearCacheRepeatedReads) // Each reader decides for itself.
             where other.Contains(setting) // A member of the previous release lacks the newer settings.
             where setting != GroupSettings.ReplicaCount || !AreBothDefaults(options, other)
             where setting.Get(options) != other.GetValue(setting)

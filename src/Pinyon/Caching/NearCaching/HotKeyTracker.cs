@@ -13,10 +13,12 @@ namespace Pinyon.NearCaching;
 /// <param name="minReadsPerSecond">The minimum reads per second for a hot key. With 0, every key is hot.</param>
 internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
 {
+    /// <summary>The most keys that can be hot because of their read rate.</summary>
+    public const int MaxMeasured = 1024;
+
     /// <summary>The interval between updates of the measured hot keys, in milliseconds.</summary>
     private const long UpdateInterval = 1000;
 
-    private const int MaxMeasured = 1024;
     private const int MaxMarked = 1024;
 
     /// <summary>The bytes of a large value that count as one read.</summary>

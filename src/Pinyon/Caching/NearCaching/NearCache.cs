@@ -97,6 +97,9 @@ internal sealed class NearCache : IDisposable
         }
     }
 
+    /// <summary>Returns whether a value without metadata is short enough for this near cache.</summary>
+    public bool Fits(long length) => length <= MaxEntryBytes - NearCacheHeader.Length;
+
     /// <inheritdoc cref="EntryStore.GetHotKeys"/>
     public IReadOnlyList<HotKey> GetHotKeys(int count, long now) => _store.GetHotKeys(count, now);
 

@@ -23,25 +23,19 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
 
     private const int CacheMemoryDivisor = 8;
 
-    /// <summary>The table that tracks which members cache this node's keys gets 1/64 of the group's memory.</summary>
-    private const int TableMemoryDivisor = 64;
-
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
-    private readonly BudgetShare _share;
     private readonly TrackingTable _table;
     private readonly HotKeyTracker _hotKeys;
     private readonly GroupAnalyzer _analyzer;
     private readonly KeyChangeCounters _changeCounters;
     private readonly StripedCounter _granted = new();
 
-    /// <summary>Creates the group's near cache, tracking table and invalidator.</summary>
+    /// <summary>Creates the group's near cache and invalidator.</summary>
     /// <param name="group">The group's name.</param>
-    /// <param name="share">
-    /// The group's share of the node's memory, which includes the near cache and the tracking table.
-    /// </param>
+    /// <param name="share">The group's share of the node's memory, which includes the near cache.</param>
     /// <param name="hotKeys">The set of this node's hot keys, which other members may cache.</param>
-    /// <param name="keyLocks">The locks under which the group's keys are written.</param>
+    /// <param name="table">Tracks the copies of this node's keys. It is disposed with the coordinator.</param>
     /// <param name="watermarks">The group's invalidation watermarks.</param>
     /// <param name="analyzer">Counts the hits in the near cache.</param>
     /// <param name="views">The source of the current cluster view.</param>
@@ -50,7 +44,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         string group,
         BudgetShare share,
         HotKeyTracker hotKeys,
-        KeyLockTable keyLocks,
+        TrackingTable table,
         InvalidationWatermarks watermarks,
         GroupAnalyzer analyzer,
         ViewPublisher views,
@@ -61,8 +55,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _hotKeys = hotKeys;
         _analyzer = analyzer;
         _changeCounters = new KeyChangeCounters(watermarks);
-        _share = share;
-        _table = new TrackingTable(GetTableBudget(share.PlannedBytes), keyLocks);
+        _table = table;
         Removals = new RemovalFilter(watermarks, node.Time);
         Cache = new NearCache(share, CacheFraction, Removals)
         {
@@ -75,6 +68,9 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// <summary>The local cache of entries that other members own.</summary>
     public NearCache Cache { get; }
 
+    /// <summary>Decides when this node asks for a copy of a key that is not hot.</summary>
+    public required RepeatedReadPolicy RepeatedReads { private get; init; }
+
     /// <summary>Decides which of this node's cached copies a removal by tag or prefix affects.</summary>
     public RemovalFilter Removals { get; }
 
@@ -84,11 +80,15 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// <summary>Invalidates this node's entries in other members' near caches.</summary>
     public NearCacheInvalidator Invalidator { get; }
 
-    public NearCacheStatistics Statistics =>
-        Cache.Statistics with { Granted = _granted.Value, Invalidations = Invalidator.Invalidations.Value };
+    public NearCacheStatistics Statistics => Cache.Statistics with
+    {
+        Granted = _granted.Value,
+        Refused = _table.Refusals,
+        Invalidations = Invalidator.Invalidations.Value,
+    };
 
-    /// <summary>Returns the bytes of a memory budget that are reserved for the <see cref="TrackingTable"/>.</summary>
-    public static long GetTableBudget(long budget) => budget / TableMemoryDivisor;
+    /// <summary>Whether this node asks for copies of the keys that it reads again.</summary>
+    public bool CopiesRepeatedReads => RepeatedReads.IsEnabled && _views.LocalState.HasLocalCache;
 
     /// <summary>
     /// Returns whether a group's memory budget is large enough for a near cache, whose share must be at least the
@@ -111,7 +111,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         entry = default;
         bool isFound = owner.HeldReadLeases.GetValidLease(now) is { } lease
             && Cache.TryRead(key, lease, now, _node.GetEntryTime(now), ref buffer, out entry);
-        if (isFound) _analyzer.RecordCopyHit(key.Bytes);
+        if (isFound) RecordHit(key, entry, now);
         return isFound;
     }
 
@@ -167,7 +167,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
             Metadata = omitted == 0 ? null : new PeerEntryMetadata(entry.Length),
             NearCacheMilliseconds = 0,
         };
-        _analyzer.RecordCopyHit(key.Bytes.Span);
+        RecordHit(key, entry, now);
         return true;
     }
 
@@ -193,6 +193,21 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         };
     }
 
+    /// <summary>Returns whether a read of a key would ask for a copy, which a shared frame cannot do.</summary>
+    public bool WantsCopy(MemberLink owner, ulong keyHash) =>
+        CopiesRepeatedReads && RepeatedReads.GetWantedVersion(owner, keyHash, _node.Time.Now) != 0;
+
+    /// <inheritdoc cref="RepeatedReadPolicy.AddRequests"/>
+    public PeerItem[] RequestCopies(MemberLink owner, PeerItem[] items) =>
+        CopiesRepeatedReads ? RepeatedReads.AddRequests(owner, items, _node.Time.Now) : items;
+
+    /// <summary>Records that an owner has returned a whole value in a shared frame.</summary>
+    public void RecordFramedRead(ulong keyHash, in FrameResult result)
+    {
+        if (!CopiesRepeatedReads || result.Status is not PeerStatus.Found || !Cache.Fits(result.ValueLength)) return;
+        RepeatedReads.RecordRead(keyHash, result.Version, hasAsked: false, _node.Time.Now);
+    }
+
     /// <summary>
     /// Creates the change token for an object in an L1 cache. Call this method before reading the cluster view, so that
     /// the token detects any later change of the key's owner.
@@ -216,23 +231,28 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// </returns>
     public HeldReadLease? ProcessReply(in NearCacheRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
     {
-        if (sent.SentAt == 0 || reply.LeaseId == 0) return null;
+        if (sent.SentAt == 0) return null;
 
         long now = _node.Time.Now;
         var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
-        if (owner.HeldReadLeases.ApplyGrant(grant, sent.SentAt, now) is not { } lease) return null;
+        HeldReadLease? lease = grant.Number == 0 ? null : owner.HeldReadLeases.ApplyGrant(grant, sent.SentAt, now);
         if (request.Items is [{ IsForL1: true }, ..])
         {
-            lease.MarkUsed(now);
+            lease?.MarkUsed(now);
             return lease;
         }
 
         for (int i = 0; i < reply.Results.Length; i++)
         {
-            if (reply.Results[i] is { Status: PeerStatus.Found, NearCacheMilliseconds: > 0 } result)
+            ref PeerResult result = ref reply.Results[i];
+            if (lease is not null && result is { Status: PeerStatus.Found, NearCacheMilliseconds: > 0 })
             {
                 ValueStream? stream = AddToCache(request.Items[i].Key, result, sent, lease, now);
-                if (stream is not null) reply.Results[i] = result with { Stream = stream };
+                if (stream is not null) result = result with { Stream = stream };
+            }
+            else if (CopiesRepeatedReads && result.Status is PeerStatus.Found or PeerStatus.NotFound)
+            {
+                RecordRead(request.Items[i], result, now);
             }
         }
 
@@ -252,7 +272,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         }
 
         _changeCounters.Increment(items);
-        for (int i = 0; i < items.Length; i++) Cache.Invalidate(items[i].Key.StoreKey, _node.Time.Now);
+        long now = _node.Time.Now;
+        for (int i = 0; i < items.Length; i++)
+        {
+            Cache.Invalidate(items[i].Key.StoreKey, now);
+            if (CopiesRepeatedReads) RepeatedReads.RecordInvalidation(items[i].Key.Hash, now);
+        }
     }
 
     /// <summary>
@@ -282,15 +307,16 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// </summary>
     /// <remarks>
     /// A key may be cached only while its reads outweigh the cost of its writes (see <see cref="TrackingTable"/>). A
-    /// read for an in-process object cache (<paramref name="isForL1"/>) counts twice, so that after a write each member
-    /// can cache the entry again with its first read.
+    /// read that asks for a copy (<paramref name="reason"/>) counts twice, so that after a write each member can cache
+    /// the entry again with its first request.
     /// </remarks>
-    public bool TryGrant(GrantedReadLease lease, in CacheKey key, bool isForL1)
+    public bool TryGrant(GrantedReadLease lease, in CacheKey key, GrantReason reason)
     {
         long now = _node.Time.Now;
-        bool isHot = isForL1 || _hotKeys.Contains(key.Hash);
+        int readWeight = reason is GrantReason.None ? 1 : 2;
+        if (_hotKeys.Contains(key.Hash)) reason = GrantReason.HotKey;
         bool isGranted = lease.GetGrantableNumber(now) != 0
-            && _table.TryGrant(key.Hash, key.Slot, lease.HolderBit, isHot, now, isForL1 ? 2 : 1);
+            && _table.TryGrant(key.Hash, key.Slot, lease.HolderBit, reason, now, readWeight);
         if (isGranted) _granted.Add(1);
         return isGranted;
     }
@@ -298,12 +324,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// <summary>Lets the bytes of a large value make its key hot, if this near cache could store it.</summary>
     public void RecordLargeRead(ulong keyHash, long length)
     {
-        if (length < Cache.MaxEntryBytes) _hotKeys.RecordLargeRead(keyHash, length);
+        if (Cache.Fits(length)) _hotKeys.RecordLargeRead(keyHash, length);
     }
 
-    /// <summary>Returns false if <see cref="TryGrant"/> would refuse a near-cache copy. Records nothing.</summary>
+    /// <summary>Returns false if <see cref="TryGrant"/> would refuse an unasked copy. Records nothing.</summary>
     public bool MayGrant(GrantedReadLease lease, ulong keyHash) => _hotKeys.Contains(keyHash)
-        || (_table.Count > 0 && (_table.GetHolders(keyHash, _node.Time.Now) & lease.HolderBit) != 0);
+        || (_table.Count > 0 && _table.GetRecord(keyHash).IsRenewedFor(lease.HolderBit, _node.Time.Now));
 
     /// <inheritdoc cref="TrackingTable.ExtendGrant"/>
     public long ExtendGrant(GrantedReadLease lease, in CacheKey key, long lifetime) =>
@@ -326,7 +352,6 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     {
         Cache.Tick(now, maxWork);
         Removals.Tick();
-        _table.SetBudget(GetTableBudget(_share.NominalBytes));
         _table.Sweep(now);
         _hotKeys.Tick(_node.GetEntryTime(now));
     }
@@ -334,7 +359,21 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         using NearCache cache = Cache; // Dispose the near cache last, even if disposing the invalidator throws.
+        using TrackingTable table = _table;
         await Invalidator.DisposeAsync();
+    }
+
+    private void RecordHit(scoped in KeySpan key, in EntryHeader entry, long now)
+    {
+        _analyzer.RecordCopyHit(key.Bytes);
+        if (CopiesRepeatedReads) RepeatedReads.RecordHit(key.Hash, entry.RemoveAt, now);
+    }
+
+    private void RecordRead(in PeerItem item, in PeerResult result, long now)
+    {
+        bool canCopy = result is { Status: PeerStatus.Found, Metadata: null } && Cache.Fits(result.Length);
+        bool hasAsked = item.ReadOptions is { WantedVersion: not 0 };
+        RepeatedReads.RecordRead(item.Key.Hash, canCopy ? result.Version : 0, hasAsked, now);
     }
 
     private void AllocateSlotTables()
@@ -357,6 +396,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
             LastOwnerChange = sent.LastOwnerChange,
             LastSlotInvalidation = sent.LastSlotInvalidation,
         };
+        if (CopiesRepeatedReads) RepeatedReads.RecordCopy(key.Hash, result.Version, cacheUntil, now);
         AllocateSlotTables();
         return Cache.Add(key.StoreKey, result, header, cacheUntil, now);
     }

@@ -10,7 +10,7 @@ namespace Pinyon.NearCaching;
 /// Tracks which members have this node's keys in their near caches, and which keys must not be cached at the moment
 /// because they are being written.
 /// </summary>
-internal sealed class TrackingTable
+internal sealed class TrackingTable : IDisposable
 {
     // A get can grant the requesting member (the holder) permission to cache the entry. Such a get can race with a
     // write of the same key. The key's lock (see KeyLockTable) orders the two. Most writes find no holder, and keep
@@ -32,43 +32,68 @@ internal sealed class TrackingTable
     // positive. A write-heavy key is therefore never near-cached, while a read-heavy key is granted again after as many
     // reads as the write cost.
     //
+    // Memory. The tables of all groups share one budget, and each stripe is charged for its capacity. A record with
+    // holders is never dropped, so a full budget refuses new keys, those with the lowest priority first:
+    //
+    //   1/2   repeated reads
+    //   3/4   grants for L1 that outlast a near-cache entry
+    //   7/8   other grants for L1
+    //   all   hot keys
+    //
+    // A group has one record for each of its entries, and a sixteenth of these limits in addition. Its missing and
+    // evicted keys therefore cannot fill the budget.
+    //
     // Keys are identified by a 64-bit hash with a secret per-process seed, so a client cannot provoke collisions. The
-    // probability of any collision among n tracked keys is n² / 2^65, or 10^-10 for 60,000 tracked keys.
+    // probability of any collision among n tracked keys is n² / 2^65, or 3 × 10^-8 for a million tracked keys.
 
-    /// <summary>
-    /// The memory charged per record, in bytes. A dictionary entry takes 44 bytes, and the dictionary's arrays can be
-    /// half empty.
-    /// </summary>
-    public const long BytesPerRecord = 96;
+    /// <summary>The memory of one slot of a stripe's dictionary, in bytes.</summary>
+    public const long BytesPerRecord = 44;
 
-    private const int MaxStripes = 256;
-    private const int RecordsPerStripe = 32;
+    /// <summary>The number of calls of <see cref="Sweep"/> that cover all stripes.</summary>
+    public const int SweepsPerCycle = KeyLockTable.StripeCount;
+
+    // A stripe is scanned and copied under a key lock, so it has at most a few thousand records.
+    private const int MaxStripes = 1024;
+    private const int RecordsPerStripe = 1024;
+
+    /// <summary>A dictionary that grows by one step gains less than its capacity plus this many slots.</summary>
+    private const int GrowthMargin = 7;
+
+    private const int SurplusRecordsDivisor = 16;
     private const int MaxBalance = 4;
     private const int MinBalance = -256;
 
+    /// <summary>The dictionary of all stripes without records. It has no capacity, so nothing is added to it.</summary>
+    private static readonly Dictionary<ulong, TrackingRecord> NoRecords = [];
+
     private readonly Stripe[] _stripes;
-    private int _maxRecords;
+    private readonly MemoryBudget _memory;
+    private readonly Func<long> _countEntries;
+    private long _entries;
+    private long _refusals;
     private int _count;
     private int _sweepCursor;
+    private bool _isDisposed;
 
     /// <summary>Creates an empty tracking table.</summary>
-    /// <param name="bytes">
-    /// The table's memory budget, in bytes. A full table does not grant near caching for new keys.
-    /// </param>
+    /// <param name="memory">The budget that the tables of all groups share.</param>
     /// <param name="keyLocks">The locks under which keys are written. Each guards one or more stripes.</param>
-    public TrackingTable(long bytes, KeyLockTable keyLocks)
+    /// <param name="countEntries">Returns the number of the group's entries on this node.</param>
+    public TrackingTable(MemoryBudget memory, KeyLockTable keyLocks, Func<long> countEntries)
     {
-        long wanted = Math.Clamp(bytes / BytesPerRecord / RecordsPerStripe, KeyLockTable.StripeCount, MaxStripes);
+        long maxRecords = memory.MaxBytes / BytesPerRecord;
+        long wanted = Math.Clamp(maxRecords / RecordsPerStripe, KeyLockTable.StripeCount, MaxStripes);
         int count = 1 << BitOperations.Log2((ulong)wanted);
         _stripes = [.. Enumerable.Range(0, count).Select(index => new Stripe(keyLocks.GetLock((ulong)index)))];
-        SetBudget(bytes);
+        _memory = memory;
+        _countEntries = countEntries;
     }
 
     /// <summary>The number of records in the table, including expired records that have not been swept yet.</summary>
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>Sets the table's memory budget, in bytes. Excess records stay until they expire.</summary>
-    public void SetBudget(long bytes) => _maxRecords = (int)Math.Clamp(bytes / BytesPerRecord, 1, int.MaxValue);
+    /// <summary>The number of grants that were refused because there was no space for a record.</summary>
+    public long Refusals => Volatile.Read(ref _refusals);
 
     /// <summary>
     /// Decides whether a member may put a key in its near cache and, if so, registers the member as a lease holder.
@@ -77,13 +102,11 @@ internal sealed class TrackingTable
     /// <param name="keyHash">The hash of the key.</param>
     /// <param name="slot">The key's slot.</param>
     /// <param name="holderBit">The bit that identifies the member's read lease.</param>
-    /// <param name="isHot">
-    /// Whether the key is hot. A key that is not hot is granted only to members that held it recently.
-    /// </param>
+    /// <param name="reason">The reason with the highest priority that applies.</param>
     /// <param name="now">The current time in monotonic milliseconds.</param>
     /// <param name="readWeight">The amount that this read adds to the key's balance.</param>
     /// <returns>True if the member may cache the entry.</returns>
-    public bool TryGrant(ulong keyHash, int slot, ulong holderBit, bool isHot, long now, int readWeight = 1)
+    public bool TryGrant(ulong keyHash, int slot, ulong holderBit, GrantReason reason, long now, int readWeight = 1)
     {
         Stripe stripe = GetStripe(keyHash);
         using (stripe.Lock.Enter())
@@ -91,28 +114,35 @@ internal sealed class TrackingTable
             ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
             if (Unsafe.IsNullRef(ref record))
             {
-                if (!isHot || !TryMakeSpace(keyHash, now)) return false;
+                if (reason is GrantReason.None) return false;
+                if (!TryMakeSpace(stripe, GetLimit(reason), now))
+                {
+                    Interlocked.Increment(ref _refusals);
+                    return false;
+                }
+
                 Interlocked.Increment(ref _count);
                 record = ref CollectionsMarshal.GetValueRefOrAddDefault(stripe.Records, keyHash, out _);
-                record = record with { Slot = slot };
+                record = record with { Slot = (short)slot };
             }
 
             ulong holders = record.GetHolders(now);
             record = record.WithAccess(holders, Math.Min(record.Balance + readWeight, MaxBalance), now);
-            bool isEligible = isHot || (holders & holderBit) != 0;
+            bool isEligible = reason is not GrantReason.None || record.IsRenewedFor(holderBit, now);
             if (stripe.ActiveWrites > 0 || record.Balance <= 0 || !isEligible)
             {
                 return false;
             }
 
             record = record.WithGrant(holderBit, now + ExpirationPolicy.MaxNearCacheLifetime);
+            if (reason is GrantReason.L1 or GrantReason.HotKey) record = record with { IsRenewable = true };
             return true;
         }
     }
 
     /// <summary>
     /// Extends a grant beyond the lifetime of a near-cache entry. Extended records fill at most three quarters of the
-    /// table, so that keys that become hot later can still be cached.
+    /// budget, so that keys that become hot later can still be cached.
     /// </summary>
     /// <returns>The time for which the holder may keep its copy, at most <paramref name="lifetime"/> ms.</returns>
     public long ExtendGrant(ulong keyHash, ulong holderBit, long lifetime, long now)
@@ -122,7 +152,7 @@ internal sealed class TrackingTable
         {
             TrackingRecord record = stripe.Records.GetValueOrDefault(keyHash);
             bool isHeld = (record.GetHolders(now) & holderBit) != 0;
-            bool hasSpace = record.IsExtended(now) || Count <= _maxRecords * 3L / 4;
+            bool hasSpace = record.IsExtended(now) || IsWithin(_memory.MaxBytes * 3 / 4);
             if (!isHeld || !hasSpace) return Math.Min(lifetime, ExpirationPolicy.MaxNearCacheLifetime);
 
             stripe.Records[keyHash] = record.WithGrant(holderBit, now + lifetime);
@@ -260,56 +290,79 @@ internal sealed class TrackingTable
             {
                 stripe.ActiveWrites--;
                 if (invalidatedHolders == 0) continue;
-                foreach (ulong keyHash in stripe.Records.Keys)
+                foreach ((ulong keyHash, TrackingRecord record) in stripe.Records)
                 {
-                    ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
                     if (!slots.Contains(record.Slot)) continue;
-                    record = record with { Holders = record.Holders & ~invalidatedHolders };
+                    CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash) =
+                        record with { Holders = record.Holders & ~invalidatedHolders };
                 }
             }
         }
     }
 
     /// <summary>Returns a bit mask of the members that have the key in their near caches.</summary>
-    public ulong GetHolders(ulong keyHash, long now)
+    public ulong GetHolders(ulong keyHash, long now) => GetRecord(keyHash).GetHolders(now);
+
+    /// <summary>Returns the record of a key, or an empty one.</summary>
+    public TrackingRecord GetRecord(ulong keyHash)
     {
         Stripe stripe = GetStripe(keyHash);
-        using (stripe.Lock.Enter())
+        using (stripe.Lock.Enter()) return stripe.Records.GetValueOrDefault(keyHash);
+    }
+
+    /// <summary>Removes the expired records from the next stripes, and frees their memory. Not thread-safe.</summary>
+    public void Sweep(long now)
+    {
+        if (Count == 0) return;
+        Volatile.Write(ref _entries, _countEntries());
+        for (int i = 0; i < _stripes.Length / SweepsPerCycle; i++)
         {
-            return stripe.Records.GetValueOrDefault(keyHash).GetHolders(now);
+            Stripe stripe = _stripes[_sweepCursor++ & (_stripes.Length - 1)];
+            using (stripe.Lock.Enter()) SweepLocked(stripe, now);
         }
     }
 
-    /// <summary>Removes the expired records from one stripe. Successive calls cycle through the stripes.</summary>
-    public void Sweep(long now)
+    /// <summary>Returns the table's memory to the budget. The records stay for the writes that are running.</summary>
+    public void Dispose()
     {
-        Stripe stripe = _stripes[Interlocked.Increment(ref _sweepCursor) & (_stripes.Length - 1)];
-        using (stripe.Lock.Enter()) SweepLocked(stripe, now);
+        if (Interlocked.Exchange(ref _isDisposed, true)) return;
+        foreach (Stripe stripe in _stripes)
+        {
+            using (stripe.Lock.Enter()) _memory.Release(stripe.Records.Capacity * BytesPerRecord);
+        }
     }
 
     // Returns the stripe (a separately locked part of this table) for a key, selected by the low bits of the key's
     // hash.
     private Stripe GetStripe(ulong keyHash) => _stripes[(int)keyHash & (_stripes.Length - 1)];
 
-    // Sweeps a key's stripe in a full table, and the next ones if they have few records. Each stripe is swept at most
-    // once per second, and only if its lock is free, because the caller holds another one.
-    private bool TryMakeSpace(ulong keyHash, long now)
+    private long GetLimit(GrantReason reason) => reason switch
     {
-        if (Count < _maxRecords) return true;
-        for (int i = 0, seen = 0; i < _stripes.Length && seen < RecordsPerStripe; i++)
-        {
-            Stripe stripe = GetStripe(keyHash + (ulong)i);
-            seen += stripe.Records.Count;
-            if (now - stripe.SweptAt < TrackingRecord.RetentionMilliseconds || !stripe.Lock.TryEnter()) continue;
-            SweepLocked(stripe, now);
-            stripe.Lock.Exit();
-        }
+        GrantReason.RepeatedRead => _memory.MaxBytes / 2,
+        GrantReason.L1 => _memory.MaxBytes * 7 / 8,
+        _ => _memory.MaxBytes,
+    };
 
-        return Count < _maxRecords;
+    private bool IsWithin(long limit) => _memory.UsedBytes <= limit
+        && Count < Volatile.Read(ref _entries) + (limit / SurplusRecordsDivisor / BytesPerRecord);
+
+    // Before it grows the stripe or refuses, it sweeps the stripe, but at most once per second.
+    private bool TryMakeSpace(Stripe stripe, long limit, long now)
+    {
+        bool needsSpace = stripe.IsFull || !IsWithin(limit);
+        if (needsSpace && now - stripe.SweptAt >= TrackingRecord.RetentionMilliseconds) SweepLocked(stripe, now);
+        if (_isDisposed || !IsWithin(limit)) return false;
+        if (!stripe.IsFull) return true;
+
+        long maxGrowth = (stripe.Records.Capacity + GrowthMargin) * BytesPerRecord;
+        if (!_memory.TryReserve(maxGrowth)) return false;
+        Resize(stripe, stripe.Records.Count + 1, reservedBytes: maxGrowth);
+        return true;
     }
 
     private void SweepLocked(Stripe stripe, long now)
     {
+        if (_isDisposed) return;
         int countBefore = stripe.Records.Count;
         stripe.SweptAt = now;
         foreach ((ulong keyHash, TrackingRecord record) in stripe.Records)
@@ -319,13 +372,26 @@ internal sealed class TrackingTable
         }
 
         Interlocked.Add(ref _count, stripe.Records.Count - countBefore);
+        if (stripe.Records.Count < stripe.Records.Capacity / 2) Resize(stripe, stripe.Records.Count, reservedBytes: 0);
+    }
+
+    // Gives a stripe room for a quarter more than "count" records, and releases the memory that it does not need.
+    private void Resize(Stripe stripe, int count, long reservedBytes)
+    {
+        Dictionary<ulong, TrackingRecord> previous = stripe.Records;
+        Dictionary<ulong, TrackingRecord> resized = count == 0 ? NoRecords : new(count + (count / 4));
+        foreach ((ulong keyHash, TrackingRecord record) in previous) resized.Add(keyHash, record);
+        stripe.Records = resized;
+        _memory.Release(reservedBytes - ((resized.Capacity - previous.Capacity) * BytesPerRecord));
     }
 
     private sealed class Stripe(OrderedLock keyLock)
     {
         public OrderedLock Lock => keyLock;
 
-        public Dictionary<ulong, TrackingRecord> Records { get; } = [];
+        public Dictionary<ulong, TrackingRecord> Records { get; set; } = NoRecords;
+
+        public bool IsFull => Records.Count == Records.Capacity;
 
         public int ActiveWrites { get; set; }
 

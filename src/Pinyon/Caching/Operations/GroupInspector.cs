@@ -68,6 +68,12 @@ internal sealed class GroupInspector(
         .. group.NearCache?.Cache.GetHotKeys(count, node.Time.Now) ?? [],
     ];
 
+    /// <summary>Returns whether this node's near cache serves a key at the rate of a hot key.</summary>
+    public bool IsHotCopy(CacheKey key) =>
+        (group.NearCache?.Cache.GetHotKeys(HotKeyTracker.MaxMeasured, node.Time.Now) ?? [])
+            .TakeWhile(hot => hot.ReadsPerSecond >= group.Options.NearCacheMinReadsPerSecond)
+            .Any(hot => hot.Key.Span.SequenceEqual(key.Bytes.Span));
+
     /// <summary>
     /// Returns diagnostic data for a key: the entry's metadata, whether the key is hot, and the names of the members
     /// that have it in their near caches.

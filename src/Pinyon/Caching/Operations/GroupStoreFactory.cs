@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Analysis;
-using Pinyon.NearCaching;
 using Pinyon.Store;
 using Pinyon.Values;
 
@@ -19,13 +18,11 @@ internal static class GroupStoreFactory
     private const int WatermarkMemoryDivisor = 64;
 
     /// <summary>
-    /// Returns the part of a memory budget that is reserved for tag watermarks, the near-cache tracking table and the
-    /// analysis. These tables are outside the store, so they neither borrow nor lend memory.
+    /// Returns the part of a memory budget that is reserved for tag watermarks and the analysis. These tables are
+    /// outside the store, so they neither borrow nor lend memory.
     /// </summary>
     public static long GetTableBytes(long budget) =>
-        (budget / WatermarkMemoryDivisor)
-        + NearCacheCoordinator.GetTableBudget(budget)
-        + (budget / KeyHistory.MemoryDivisor);
+        (budget / WatermarkMemoryDivisor) + (budget / KeyHistory.MemoryDivisor);
 
     /// <summary>Returns the memory for the watermarks of a group with the given budget.</summary>
     public static long GetWatermarkBytes(long budget, MemoryPlan plan) =>

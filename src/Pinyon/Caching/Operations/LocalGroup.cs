@@ -105,9 +105,15 @@ internal sealed class LocalGroup : IAsyncDisposable
         // 2. Loading, near caching and invalidation.
         Flights = options.HasLoader || options.HasLoaderElsewhere ? new FlightTable(KeyLocks) : null;
         LoadResults = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime);
-        NearCache = hasNearCache
-            ? new NearCacheCoordinator(options.Name, _share, hotKeys, KeyLocks, Watermarks, Analyzer, views, node)
-            : null;
+        if (hasNearCache)
+        {
+            var tracking = new TrackingTable(shared.TrackingMemory, KeyLocks, () => _store.Statistics.Entries);
+            NearCache = new NearCacheCoordinator(Name, _share, hotKeys, tracking, Watermarks, Analyzer, views, node)
+            {
+                RepeatedReads = new(options, shared.RecentReads, memory, shared.CopiesRepeatedReads),
+            };
+        }
+
         LoadLeases = new LoadLeaseTable(reader, options.LoadTimeout, plan.QueueBytes, views, node);
         var pruner = new WatermarkPruner(Watermarks, sweeper, NearCache?.Cache, replication.Outages, views, node);
         SlotDropper = new SlotDropper(Watermarks, views, node);
@@ -322,4 +328,13 @@ internal sealed record GroupResources(
     ReplicationContext Replication,
     TimeSpan ReplicaTimeout,
     KeyHistory KeyHistory,
-    ConfiguredPatterns KeyPatterns);
+    ConfiguredPatterns KeyPatterns)
+{
+    /// <summary>The memory for tracking the copies of all groups.</summary>
+    public required MemoryBudget TrackingMemory { get; init; }
+
+    public required RecentReadTable RecentReads { get; init; }
+
+    /// <summary>The default of <see cref="GroupOptions.NearCacheRepeatedReads"/> in a group with a loader.</summary>
+    public required bool CopiesRepeatedReads { get; init; }
+}

@@ -3,6 +3,7 @@ using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.NearCaching;
 using Pinyon.Values;
 using Pinyon.Views;
 
@@ -276,14 +277,19 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     private bool TryGrant(Caller caller, in PeerItem item)
     {
         if (caller.ReadLease is not { } readLease || group.NearCache is not { } nearCache) return false;
-        if (!nearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.KeyReader.Contains(item.Key)))
-        {
-            return false;
-        }
+        if (!nearCache.TryGrant(readLease, item.Key, GetRequestedGrant(item))) return false;
 
         // Check the slot last: a migration that seals it afterwards finds the record, and invalidates the copy. A
         // fallback node that has not taken the slot over grants nothing.
         return views.Current.ServedSlots.Contains(item.Key.Slot);
+    }
+
+    private GrantReason GetRequestedGrant(in PeerItem item)
+    {
+        if (item.IsForL1 && group.KeyReader.Contains(item.Key)) return GrantReason.L1;
+        bool isUnchanged = item.ReadOptions is { WantedVersion: not 0 and var version }
+            && group.KeyReader.GetCopyLifetime(item.Key, version) > 0;
+        return isUnchanged ? GrantReason.RepeatedRead : GrantReason.None;
     }
 
     // A caller on this node needs no grant for its L1 cache, because it sees the key's changes directly.

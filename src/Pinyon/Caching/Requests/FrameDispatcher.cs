@@ -58,7 +58,7 @@ internal sealed class FrameDispatcher(RequestRouter router, RequestRecorder reco
     {
         if (operation.IsNearCacheable()) router.LocalGroup.Counters.Gets.Add(indexes.Count);
         var framed = new FramedCall(router, operation, items, indexes) { Deadline = deadline, Token = token };
-        bool readsNearCache = router.LocalGroup.NearCache is not null && operation.IsNearCacheable();
+        bool readsNearCache = framed.NearCache is not null;
         bool isFramed = UsesFrames(operation, indexes.Count) && framed.TryStart(readsNearCache);
         if (isFramed)
         {

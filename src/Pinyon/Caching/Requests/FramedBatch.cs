@@ -78,6 +78,7 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
         {
             ref BatchItem item = ref call[position];
             item.SetResult(result, bytes, start);
+            if (owner is not null) call.NearCache?.RecordFramedRead(item.Key.Hash, result);
             start += result.Length;
             position = item.Next;
         }

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Messages;
+using Pinyon.NearCaching;
 using Pinyon.Operations;
 using Pinyon.Views;
 
@@ -41,6 +42,9 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
     public bool IsAnswered { get; private set; } = true;
 
     public bool IsCompleted => Volatile.Read(ref _pending) == 1;
+
+    /// <summary>The group's near cache if the call reads values, and otherwise null.</summary>
+    public NearCacheCoordinator? NearCache { get; } = operation.IsNearCacheable() ? router.LocalGroup.NearCache : null;
 
     public ref BatchItem this[int position] => ref items[indexes[position]];
 
@@ -142,7 +146,11 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
     // The router takes over only after all frames, which must not delay a fallback node or a load on this node.
     private bool NeedsRouter(in CacheKey key)
     {
-        if (View.GetOwnerLink(key.Slot) is { } owner) return owner.State is LinkState.Down;
+        if (View.GetOwnerLink(key.Slot) is { } owner)
+        {
+            return owner.State is LinkState.Down || NearCache?.WantsCopy(owner, key.Hash) is true;
+        }
+
         LocalGroup group = router.LocalGroup;
         return operation is PeerOperation.Load && group.HasLoader && !group.KeyReader.Contains(key);
     }
@@ -174,7 +182,7 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
     private bool TryReadNearCache(MemberLink owner, ref BatchItem item)
     {
         var options = item.Detail as PeerReadOptions;
-        bool isFound = router.LocalGroup.NearCache!.TryRead(owner, item.Key, options, streams: false, out var cached);
+        bool isFound = NearCache!.TryRead(owner, item.Key, options, streams: false, out var cached);
         if (isFound) item.SetOutcome([new ItemOutcome(cached)], index: 0);
         return isFound;
     }

@@ -47,7 +47,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             Version = result.Version,
             Age = isFound ? HybridClock.Between(result.Version, node.Clock.Now) : null,
             TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
-            IsHot = usage.IsHot,
+            IsHot = usage.IsHot || router.LocalGroup.Inspector.IsHotCopy(key),
             LeaseHolders = usage.LeaseHolders,
             IsCachedAsNotFound = usage.IsNegative,
             MissCause = isMissing ? usage.MissCause : null,

@@ -142,14 +142,17 @@ internal sealed class PeerRequestSender(
 
         // The owner chooses its answer by the sender's protocol version.
         if (call.Operation is PeerOperation.Explain) header = header with { Sender = call.View.Self.Name };
+        PeerItem[] items = call.GetItems(indexes);
         NearCacheRequest nearCacheRequest = default;
         bool keepsCopy = call.Operation.IsNearCacheable() || call.Items[0].IsForL1;
         if (keepsCopy && nearCache is not null && target is { Rank: 0, Link: { } link })
         {
             nearCacheRequest = nearCache.PrepareRequest(call.View, link, ref header);
+            bool mayAsk = header.UsesNearCache && frame is null && call.ReadsNearCache;
+            if (mayAsk) items = nearCache.RequestCopies(link, items);
         }
 
-        var request = new PeerRequest(call.Operation, group, header, call.GetItems(indexes)) { FrameSender = frame };
+        var request = new PeerRequest(call.Operation, group, header, items) { FrameSender = frame };
         return new SentRequest(request, nearCacheRequest, attempts, call.WritesExpireAt);
     }
 

@@ -252,8 +252,7 @@ internal sealed class RequestRouter
         CacheKey key = call.Items[index].Key;
         PeerReadOptions? options = call.Items[index].ReadOptions;
         RequestTarget target = call.GetTarget(index);
-        bool readsNearCache = call.Operation.IsNearCacheable() && call.ReadLeases is null;
-        if (readsNearCache && target is { Rank: 0, Link: { } link } && LocalGroup.NearCache is { } nearCache
+        if (call.ReadsNearCache && target is { Rank: 0, Link: { } link } && LocalGroup.NearCache is { } nearCache
             && nearCache.TryRead(link, key, options, call.StreamsLargeValue, out PeerResult cached))
         {
             if (_node.RequestLog.IsEnabled) _node.RequestLog.LogNearCacheHit(LocalGroup.Name, key.Bytes.Span);

@@ -80,6 +80,9 @@ internal sealed record RoutedRequest(
     /// </summary>
     public HeldReadLease?[]? ReadLeases { get; set; }
 
+    /// <summary>Whether the caller uses the near cache. A reader with an L1 cache of its own does not.</summary>
+    public bool ReadsNearCache { get; set; } = Operation.IsNearCacheable();
+
     /// <summary>Awaits each batch in the router's place, to learn when a member is called and has answered.</summary>
     public Func<TargetBatch, ValueTask, ValueTask>? TrackBatchAsync { get; set; }
 

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Pinyon.Messages;
 
-/// <summary>Lets a get or a load ask for less than the whole value, or for a load of its own.</summary>
+/// <summary>Lets a get or a load ask for less than the whole value, for a load of its own, or for a copy.</summary>
 /// <remarks>
 /// A result that lacks some of the value has the value's whole length in its <see cref="PeerResult.Metadata"/>. The
 /// missing bytes are always those at the start; see <see cref="PeerResult.OmittedLength"/>.
@@ -27,6 +27,9 @@ internal sealed record PeerReadOptions(Index Start = default, int MaxLength = in
 
     /// <summary>Whether the sender is a loader of the same group. A member of protocol 4 ignores it.</summary>
     public LoadNesting Nesting { get; init; }
+
+    /// <summary>The version of which the sender wants a near-cache copy, or zero. It needs protocol 5.</summary>
+    public ulong WantedVersion { get; init; }
 }
 
 /// <summary>Says what an owner does with a load for which its limit on concurrent loads has no permit.</summary>

@@ -161,6 +161,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         CacheKey key = item.Key.WithSlot(router.LocalGroup.SlotMapping);
         EntryChangeToken? changeToken = nearCache?.CreateChangeToken(key);
         RoutedRequest call = router.CreateRequest(operation, [item]);
+        call.ReadsNearCache = false;
         bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);
@@ -197,6 +198,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         var readLeases = new HeldReadLease?[items.Length];
         RoutedRequest call = router.CreateRequest(operation, items);
         call.ReadLeases = readLeases;
+        call.ReadsNearCache = false;
         bool[] isStableLocalKey = Array.ConvertAll(
             items, item => call.View.IsServing(item.Key.Slot) && nearCache?.IsWriteInProgress(item.Key) == false);
         long sentAt = node.Time.Now;
