@@ -133,8 +133,8 @@ def parse_arguments():
     group.add_argument("--rivals", type=rival_names, metavar="NAME,...",
                        help=f"compare only with these of {', '.join(http_servers.RIVALS)}, or with 'none'")
     group.add_argument("--seconds", type=positive_seconds, metavar="SECONDS",
-                       help=f"a server's time in each round (default: {http_speed.TURN_SECONDS} in http, and "
-                            f"{hot.TURN_SECONDS} in hot)")
+                       help=f"a server's time in each round (default: {http_speed.TURN_SECONDS} in http, "
+                            f"{hot.TURN_SECONDS} in hot, and {origin.SMALL_TURN_SECONDS} for origin's small values)")
     arguments = parser.parse_args()
 
     for name in set(arguments.sections) - set(SECTIONS):

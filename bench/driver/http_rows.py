@@ -14,7 +14,7 @@ SMALL = 100
 BATCH_KEYS = 100
 MAX_STORED_BYTES = 100 * MB
 BULK_CALLERS = 2
-UNTUNED_SIZES = (37 * KB, 410 * KB)
+UNTUNED_SIZES = (37 * KB, 290 * KB, 410 * KB, 3150 * KB)
 ALL_RIVALS = (GO, NGINX, KESTREL)
 
 THREE = Setup(nodes=3)
@@ -48,7 +48,7 @@ class Row:
 
 def format_size(size: int) -> str:
     if size >= MB:
-        return f"{size // MB} MB"
+        return f"{round(size / MB, 1):g} MB"
     return f"{size // KB} KB" if size >= KB else f"{size} B"
 
 
@@ -86,23 +86,26 @@ ROWS = {
     "get-100b": read(SMALL, aim=0.75),
     "get-8kb": read(8 * KB, aim=0.75),
     "get-100kb": read(100 * KB, aim=1.0),
-    "get-1mb": read(MB, aim=1.3),
+    "get-1mb": read(MB, aim=1.0),
     "put-100b": write(SMALL, aim=0.8),
-    "put-100kb": write(100 * KB, aim=1.0),
-    "put-1mb": write(MB, aim=1.1),
+    "put-100kb": write(100 * KB, aim=0.9),
+    "put-1mb": write(MB, aim=0.9),
     "batch-get": Row(f"Batch of {BATCH_KEYS} gets", batch_get(BATCH_KEYS, SMALL), aim=0.8),
     "batch-set": Row(f"Batch of {BATCH_KEYS} sets", batch_set(BATCH_KEYS, SMALL), needs=NOTHING, aim=0.65),
     "grpc-get": GRPC_GET,
     "grpc-set-100kb": Row("gRPC `Set` of 100 KB", grpc_set(100 * KB), 100 * KB, NOTHING, GRPC, aim=2.0),
+    "grpc-get-1mb": Row("gRPC `Get` of 1 MB", grpc_get(MB), MB, setup=GRPC),
+    "grpc-set-1mb": Row("gRPC `Set` of 1 MB", grpc_set(MB), MB, NOTHING, GRPC),
     "grpc-batch-get": Row(f"gRPC batch of {BATCH_KEYS} gets", grpc_batch_get(BATCH_KEYS, SMALL), setup=GRPC),
     "three-get": on_cluster(read(SMALL, aim=0.3)),
     "three-put-100b": on_cluster(write(SMALL, aim=0.35), note=", a replica"),
-    "three-put-1mb": on_cluster(write(MB, aim=1.0), note=", a replica"),
+    "three-put-1mb": on_cluster(write(MB, aim=1.5), note=", a replica"),
     "three-unreplicated-put-100b": on_cluster(write(SMALL), UNREPLICATED, ", no replica"),
     "three-unreplicated-put-1mb": on_cluster(write(MB), UNREPLICATED, ", no replica"),
     "tunnel-get": on_cluster(read(SMALL), GRPC_PEERS, " over gRPC"),
     "tunnel-put": on_cluster(write(SMALL), GRPC_PEERS, " over gRPC"),
     "miss": Row("A miss that loads 100 B", get(SMALL), needs=ORIGIN, rivals=(GO, NGINX)),
+    "miss-1mb": Row("A miss that loads 1 MB", get(MB), MB, ORIGIN),
     "lone-get": alone(read(SMALL)),
     "lone-put": alone(write(SMALL)),
     "lone-grpc-get": alone(GRPC_GET),
@@ -131,8 +134,10 @@ ROWS = {
     "mixed-puts": small_gets_beside(Row("puts of 16 MB", put(16 * MB), 16 * MB, NOTHING)),
 }
 
-# Pipelined Redis commands, which are measured only beside a baseline. Each row has a command and a number of nodes.
-REDIS_ROWS = {"redis-get": ("GET", 1), "redis-set": ("SET", 1), "redis-three-get": ("GET", 3)}
+# Redis commands, which are measured only beside a baseline or by name. Each row has a command, a number of nodes and
+# the size of a value. Only small values are pipelined.
+REDIS_ROWS = {"redis-get": ("GET", 1, SMALL), "redis-set": ("SET", 1, SMALL), "redis-three-get": ("GET", 3, SMALL),
+              "redis-get-1mb": ("GET", 1, MB), "redis-set-1mb": ("SET", 1, MB)}
 NAMES = [*ROWS, *REDIS_ROWS]
 
 

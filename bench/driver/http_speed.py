@@ -11,11 +11,12 @@ import http_rows
 import http_servers
 import load
 import resp_servers
-from http_rows import NOTHING, ORIGIN, REDIS_ROWS, ROWS, SMALL, VALUES_EACH_TURN, Row
+from http_rows import MAX_STORED_BYTES, NOTHING, ORIGIN, REDIS_ROWS, ROWS, SMALL, VALUES_EACH_TURN, Row
 from http_servers import GO, JIT_WARMUP_SECONDS, KESTREL, NGINX, BareKestrel, pinyon_programs
 from load import Load, Sample, Target
 from processes import KEY_COUNT, KEY_FORMAT, Processes, read_statistics
-from resp import CONNECTIONS
+from proxy import LARGE_CONNECTIONS
+from resp import CONNECTIONS, PIPELINE
 from resp_collections import ONE, Commands, encode, key_name, repeat
 from rounds import Plan, interleave
 
@@ -130,18 +131,20 @@ def check_near_caches_unused(target: Target) -> None:
 
 
 def measure_redis_row(plan: Plan, name: str, seconds: float) -> Rounds:
-    command, nodes = REDIS_ROWS[name]
-    keys, value = [key_name(number) for number in range(KEY_COUNT)], load.value(SMALL)
+    command, nodes, size = REDIS_ROWS[name]
+    key_count = min(KEY_COUNT, MAX_STORED_BYTES // size)
+    keys, value = [key_name(number) for number in range(key_count)], load.value(size)
+    depth, connections = (PIPELINE, CONNECTIONS) if size == SMALL else (1, LARGE_CONNECTIONS)
     if command == "GET":
-        commands = Commands((encode(b"GET", key) for key in keys), rb"\$%d\r\n%b\r\n" % (SMALL, value))
+        commands = Commands((encode(b"GET", key) for key in keys), rb"\$%d\r\nx{%d}\r\n" % (size, size), depth)
     else:
-        commands = Commands((encode(b"SET", key, value) for key in keys), rb"\+OK\r\n")
+        commands = Commands((encode(b"SET", key, value) for key in keys), rb"\+OK\r\n", depth)
     with Processes() as processes, ExitStack() as stack:
         subjects = {}
         for subject, program in pinyon_programs(plan).items():
             # Few keys at this rate would be hot, and the GETs would no longer make a hop.
             server = resp_servers.start_pinyon(processes, nodes, "--groups", "default;near-cache=off", build=program)
-            resp_servers.fill([server], KEY_COUNT, KEY_FORMAT.encode(), value)
-            sockets = [stack.enter_context(server.connect()) for _ in range(CONNECTIONS)]
+            resp_servers.fill([server], key_count, KEY_FORMAT.encode(), value)
+            sockets = [stack.enter_context(server.connect()) for _ in range(connections)]
             subjects[subject] = repeat(server, sockets, Commands([], ONE), commands)
         return take_turns(plan, name, subjects, 2 * seconds)

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 import hot
+import origin
 from comparison import spread, verdict
 from http_rows import REDIS_ROWS, ROWS
 from http_servers import BASELINE, GO, KESTREL, NGINX
@@ -16,6 +17,7 @@ from rounds import median, per_round
 SUBJECTS = (PINYON, BASELINE, GO, NGINX, KESTREL)
 CPU_TITLE, P99_TITLE, MIXED_TITLE = "Server CPU time", "p99 latency", "Mixed traffic"
 HOT_TITLE, ORIGIN_TITLE = "CPU time of the cluster", "Run"
+SMALL_READS_TITLE, SMALL_READS = "CPU per request", "Three warm nodes, Zipf reads of 100 B"
 
 Format = Callable[[float], str]
 
@@ -87,7 +89,11 @@ def describe_aim(name: str, rounds: Rounds) -> str:
     aim = ROWS[name].aim if name in ROWS else None
     if aim is None or GO not in rounds:
         return ""
-    return f"{aim:.2f} {'met' if statistics.median(ratios(rounds, PINYON, GO)) <= aim else 'MISSED'}"
+    return judge(ratios(rounds, PINYON, GO), aim)
+
+
+def judge(measured_ratios: list[float], aim: float) -> str:
+    return f"{aim:.2f} {'met' if statistics.median(measured_ratios) <= aim else 'MISSED'}"
 
 
 def report_http(data: dict[str, Any]) -> list[str]:
@@ -122,11 +128,31 @@ def origin_table(data: dict[str, Any], names: Iterable[str] = (PINYON, NGINX)) -
         text_columns=2)
 
 
+def small_reads_table(data: dict[str, Any], names: Iterable[str] = (PINYON, GO)) -> str:
+    rounds = data["small"]
+    subjects = [name for name in names if name in rounds]
+    return table([SMALL_READS_TITLE, *subjects, "Ratio to Go", "Result"],
+                 [[SMALL_READS, *cells(rounds, subjects, "cpu"), ratio(rounds, PINYON, GO), result(rounds, GO)]])
+
+
+def origin_aims_table(data: dict[str, Any]) -> str:
+    runs = data["nodes"]["3"]
+    aims = (("Three cold nodes, origin requests", runs[origin.COLD], NGINX, "origin", origin.COLD_REQUESTS_AIM),
+            ("Three warm nodes, CPU", runs[origin.WARM], NGINX, "cpu", origin.WARM_CPU_AIM),
+            (f"{SMALL_READS}, CPU", data["small"], GO, "cpu", origin.SMALL_CPU_AIM))
+    rows = [[label, rival, ratio(rounds, PINYON, rival, field), ratio(rounds, BASELINE, rival, field),
+             judge(ratios(rounds, PINYON, rival, field), aim)]
+            for label, rounds, rival, field, aim in aims if rival in rounds]
+    return table(["Ratio to the rival", "Rival", PINYON, BASELINE, "Aim"], rows, text_columns=2) if rows else ""
+
+
 def report(section: str, data: dict[str, Any]) -> str:
     """Returns what the terminal shows after one of the three sections."""
     if section == "http":
         tables = report_http(data)
+    elif section == "hot":
+        tables = [hot_table(data, data["programs"])]
     else:
-        tables = [hot_table(data, data["programs"]) if section == "hot" else origin_table(data, SUBJECTS)]
+        tables = [origin_table(data, SUBJECTS), small_reads_table(data, SUBJECTS), origin_aims_table(data)]
     programs = "\n".join(f"{name}: {description}" for name, description in data["programs"].items())
     return "\n\n".join([programs, *filter(None, tables)]) + "\n"

@@ -4,7 +4,7 @@ import time
 from contextlib import ExitStack
 
 from builds import NATIVE
-from processes import KEY_FORMAT, VALUE, Processes, resident_bytes
+from processes import KEY_FORMAT, VALUE, Processes, private_bytes, resident_bytes
 from resp_servers import fill, latest_programs, start_other, start_pinyon
 from rounds import progress
 
@@ -28,9 +28,11 @@ def measure_round(plan, entries, connections):
         with Processes() as processes:
             servers = start_servers(processes, plan)
             empty = read_resident_bytes(servers)
+            private = {server.name: private_bytes(server.processes[0]) for server in servers}
             fill(servers, entries, key_format, value, *options)
             for name, full in read_resident_bytes(servers).items():
-                results.setdefault(name, {"empty": empty[name]})[field] = (full - empty[name]) / entries - payload
+                results.setdefault(name, {"empty": empty[name], "empty_private": private[name]})
+                results[name][field] = (full - empty[name]) / entries - payload
 
     progress(f"  Opening {connections:,} connections")
     with Processes() as processes:
@@ -44,6 +46,7 @@ def measure_round(plan, entries, connections):
                 results[server.name]["connections"] = resident_bytes(server.processes[0]) - empty[server.name]
 
     for name, result in results.items():
+        progress(f"    {name}: {result['empty'] / 2**20:.1f} MB empty ({result['empty_private'] / 2**20:.1f} private)")
         progress(f"    {name}: {result['overhead']:.1f} B and {result['overhead_with_ttl']:.1f} B per entry, "
                  f"{result['connections'] / 2**20:.1f} MB for the connections")
     return results

@@ -310,7 +310,7 @@ def render_dependencies(page, data):
 
 def render_http(page: Page, data: dict[str, Any]) -> None:
     data = http_tables.without_baseline(data)
-    untuned = " and ".join(map(http_rows.format_size, http_rows.UNTUNED_SIZES))
+    untuned = ", ".join(map(http_rows.format_size, http_rows.UNTUNED_SIZES))
     page.prose(f"""
         [The benchmark page]({MANUAL_PAGE}#what-does-an-http-or-grpc-request-cost) describes the caches. Kestrel is
         the web server of .NET without a cache, which sends a constant response. Each row starts new servers, except for
@@ -345,6 +345,11 @@ def render_origin(page: Page, data: dict[str, Any]) -> None:
         `proxy_cache_lock` on, so it also sends only one request at a time for a missing key, but its other callers
         check for the value only twice a second. There are three rounds, each with new processes.""")
     page.blocks.append(http_tables.origin_table(data))
+    if data.get("small"):
+        page.prose(f"""
+            Next, three warm nodes answer the same reads of {http_rows.format_size(http_rows.SMALL)} for several
+            seconds, so that copies are renewed. Go is groupcache with its hot cache, whose copies never expire.""")
+        page.blocks.append(http_tables.small_reads_table(data))
 
 
 def render_hot(page: Page, data: dict[str, Any]) -> None:
@@ -461,12 +466,12 @@ def render_proxy(page, data):
 
 def render_scripts(page, data):
     page.prose(f"""
-        {scripts.CLIENTS} clients run a Lua script that increments one common key and sets three undeclared keys. The
-        native Pinyon nodes share one core. Three nodes must lock and commit across owners, which the single Redis need
-        not do. The last row releases locks without contention.""")
+        {scripts.CLIENTS} clients run a Lua script that writes four keys: it increments a common key and sets three
+        undeclared ones. The native Pinyon nodes share one core. Three nodes must lock and commit across owners, unless
+        the group has a single owner. The last row releases locks without contention.""")
     page.comparisons("Case", [
         *(compare(f"{name.removeprefix('Pinyon, ')}: {measure}", data["contended"], field, format_value, name)
-          for name in (proxy.ONE_NODE, resp.THREE_NODES)
+          for name in (proxy.ONE_NODE, resp.THREE_NODES, scripts.SINGLE_OWNER)
           for measure, field, format_value in (("throughput", "rate", rate), ("p99", "p99", duration))),
         compare("lock release, one node: CPU", data["release"], "cpu", pinyon=proxy.ONE_NODE)])
 
@@ -625,9 +630,11 @@ def render_memory(page, data):
     page.prose(f"""
         A new server receives {data["entries"]:,} entries. The overhead is the growth of its resident memory per entry,
         minus the key and the value. In every server, the overhead varies with the size and the number of entries.
+        Private memory is the resident memory without mapped files, which processes share and the kernel can reclaim.
         Pinyon is the native server, as we ship it. Garnet is left out, because it allocates its index in advance.""")
     labels = {
         "empty": "Empty server",
+        "empty_private": "Empty server, private",
         "overhead": "Overhead per entry",
         "overhead_with_ttl": "Overhead per expiring entry",
         "connections": f"{data['connections']:,} idle connections",

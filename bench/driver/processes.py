@@ -262,3 +262,9 @@ def cpu_seconds(processes):
 def resident_bytes(process):
     pages = Path(f"/proc/{process.pid}/statm").read_text().split()[1]
     return int(pages) * os.sysconf("SC_PAGE_SIZE")
+
+
+def private_bytes(process):
+    """Returns the resident memory without the pages of mapped files."""
+    _, resident, shared, *_ = Path(f"/proc/{process.pid}/statm").read_text().split()
+    return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")

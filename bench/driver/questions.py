@@ -17,7 +17,7 @@ import shop_traffic
 import summary
 from comparison import MIN_DIFFERENCE
 from http_rows import ROWS, format_size
-from http_tables import CPU_TITLE, HOT_TITLE, ORIGIN_TITLE
+from http_tables import CPU_TITLE, HOT_TITLE, ORIGIN_TITLE, SMALL_READS_TITLE
 from markup import read_tables
 from page import SECTIONS, Page
 from processes import KEY_COUNT, KEY_FORMAT, VALUE
@@ -47,9 +47,11 @@ REDIS_ROWS: Selection = {
     "Pipelined `GET`, three nodes against one": ("resp", "Server CPU time", "GET, pipeline 16, three nodes"),
     "Pipelined `SADD`": ("collections", "Server CPU time", "SADD"),
     "A pipelined script that releases a lock": ("collections", "Server CPU time", "EVALSHA, compare and delete"),
-    "32 clients' scripts on one key, three nodes against one": ("scripts", "Case", "three nodes: throughput"),
+    "32 clients' scripts that write four keys, three nodes against one": ("scripts", "Case", "three nodes: throughput"),
+    "The same with a single owner": ("scripts", "Case", "three nodes, single owner: throughput"),
     "Memory overhead per entry": ("memory", "Memory", "Overhead per entry"),
     "Memory of an empty server": ("memory", "Memory", "Empty server"),
+    "Its private memory": ("memory", "Memory", "Empty server, private"),
 }
 APPLICATION_ROWS = ("L1 hit of the object", "L1 hit of the list", "Miss of the page", "Output cache hit",
                     "Session read", "Save with its invalidation")
@@ -143,6 +145,7 @@ def ask_about_origins(page: Questions) -> None:
         {origin.KEYS:,} keys (Zipf, exponent 1), first to new processes, and again when every node has been asked for
         every key. The CPU time covers the caches, and not the origin.""")
     page.quote("origin", ORIGIN_TITLE, columns=4, text_columns=2)
+    page.quote("origin", SMALL_READS_TITLE, columns=3)
     page.caption("origin")
     page.prose("""
         The three nginx processes do not know each other, so each loads the keys that it is asked for. A load balancer

@@ -1,4 +1,4 @@
-"""The scripts section: Lua scripts that compete for one key, and the release of a lock, beside Redis."""
+"""The scripts section: competing Lua scripts that write four keys, and the release of a lock, beside Redis."""
 
 import os
 from contextlib import ExitStack
@@ -12,6 +12,7 @@ from resp_servers import latest_redis, start_other, start_pinyon
 from rounds import interleave
 
 CLIENTS = 32
+SINGLE_OWNER = f"{THREE_NODES}, single owner"
 CONTENDED = "for i = 1, 3 do redis.call('set', ARGV[1] .. i, i) end return redis.call('incr', KEYS[1])"
 
 
@@ -20,7 +21,9 @@ def measure(plan):
     with Processes(core=cores[0]) as processes, ExitStack() as stack:
         redis = start_other(processes, latest_redis(plan.resp_servers))
         single = {ONE_NODE: start_pinyon(processes, 1, build=NATIVE), redis.name: redis}
-        servers = single | {THREE_NODES: start_pinyon(processes, 3, build=NATIVE)}
+        servers = single | {
+            THREE_NODES: start_pinyon(processes, 3, build=NATIVE),
+            SINGLE_OWNER: start_pinyon(processes, 3, "--groups", "default;placement=single-owner", build=NATIVE)}
         command = ("eval", CONTENDED, "1", "common", "page:__rand_int__")
         contended = {name: redis_benchmark(server, command, 1, cores[-1], CLIENTS) for name, server in servers.items()}
 
@@ -31,5 +34,5 @@ def measure(plan):
             sockets = [stack.enter_context(server.connect()) for _ in range(CONNECTIONS)]
             releases[name] = repeat(server, sockets, prepare, commands)
         return {"redis": redis.name,
-                "contended": interleave(plan, "Scripts on one key", contended, warmup=0.4, seconds=1),
+                "contended": interleave(plan, "Scripts that write four keys", contended, warmup=0.4, seconds=1),
                 "release": interleave(plan, case, releases, warmup=0.3, seconds=0.4)}

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import hot
 import http_rows
+import http_tables
 import origin
 import page
 import publish
@@ -58,12 +59,14 @@ def sample_data(name, pinyon_seconds):
         rounds = http_rounds({f"Pinyon, {hot.LOCAL}": 2, f"Pinyon, {hot.REMOTE}": pinyon_seconds})
         return {"programs": PROGRAMS, "sizes": {"1 MB": rounds}}
     if name == "origin":
-        runs = {origin.COLD: http_rounds({"Pinyon": pinyon_seconds, "Baseline": 9, "nginx": 2})}
-        return {"programs": PROGRAMS, "requests": 10, "distinct": 7, "nodes": {"3": runs}}
+        rounds = http_rounds({"Pinyon": pinyon_seconds, "Baseline": 9, "nginx": 2})
+        runs = {origin.COLD: rounds, origin.WARM: rounds}
+        small = http_rounds({"Pinyon": pinyon_seconds, "Baseline": 9, "Go": 2})
+        return {"programs": PROGRAMS, "requests": 10, "distinct": 7, "nodes": {"3": runs}, "small": small}
     if name == "shop":
         return shop_data({shop.PINYON: pinyon_seconds})
     if name == "memory":
-        samples = [dict.fromkeys(("empty", "overhead", "overhead_with_ttl", "connections"), 1)] * 5
+        samples = [dict.fromkeys(("empty", "empty_private", "overhead", "overhead_with_ttl", "connections"), 1)] * 5
         return {"entries": 1, "connections": 1, "servers": {"Pinyon": samples, "Redis": samples}}
     samples = {"Pinyon": [dict.fromkeys(("rate", "cpu", "server_cpu"), pinyon_seconds)] * 5,
                "Rival": [dict.fromkeys(("rate", "cpu", "server_cpu"), 2)] * 5}
@@ -175,6 +178,15 @@ class PublishTests(unittest.TestCase):
         self.assertEqual(self.read_manual().count("measured on Pinyon 0.3.0+cccc (native)"), 3)
         self.assertNotIn("Baseline", self.read() + self.read_manual())
         self.assertNotIn("were not measured", self.read() + self.read_manual())
+
+    def test_the_origin_section_reports_its_ratios_with_their_aims(self):
+        self.write("origin", OLD, pinyon_seconds=2.5)
+        report = http_tables.report("origin", sample_data("origin", 2.5))
+
+        self.assertEqual(self.read_rows("Three warm", MANUAL_PAGE),
+                         ["| Three warm nodes, Zipf reads of 100 B | 2.50 s | 2.00 s |"])
+        self.assertIn("| Three warm nodes, CPU | nginx | 1.25 | 4.50 | 1.40 met |", report)
+        self.assertIn("| Three cold nodes, origin requests | nginx | 1.00 | 1.00 | 0.50 MISSED |", report)
 
     def test_saved_runs_of_the_http_section_are_combined_and_missing_rows_are_named(self):
         later = http_data(3, ["get-1mb"]) | {"programs": {"Pinyon": "0.3.0+dddd (native)"}, "failed": ["miss"]}

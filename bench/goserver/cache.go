@@ -66,7 +66,8 @@ func (c *cache) remoteOwner(key string) string {
 
 func (c *cache) get(ctx context.Context, key string) (groupcache.ByteView, error) {
 	group := c.owned
-	if c.remoteOwner(key) != "" {
+	// With an origin, nothing is written, so groupcache may keep other nodes' values in its hot cache as usual.
+	if c.origin == "" && c.remoteOwner(key) != "" {
 		group = c.remote
 	}
 	var value groupcache.ByteView

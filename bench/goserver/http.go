@@ -43,6 +43,7 @@ func newHandler(c *cache) http.Handler {
 		"/api/get":                   c.serveSpringGet,
 		"/api/set":                   c.serveSpringSet,
 		peerPath + remoteGroup + "/": c.servePeer,
+		peerPath + ownedGroup + "/":  c.servePeer,
 	} {
 		path, serve := path, serve
 		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
