@@ -17,6 +17,9 @@ namespace Pinyon.Server;
 /// <param name="shutdown">Cancelled when the server closes its client connections.</param>
 internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown = default)
 {
+    /// <summary>The number of tags that a request removes at once. They share one or two broadcasts.</summary>
+    private const int MaxConcurrentRemovals = 64;
+
     /// <summary>The flags of an entry whose value is JSON text. The SDCS API quotes all other values.</summary>
     public const uint JsonFlag = CompatibilityJson.Flags;
 
@@ -205,14 +208,14 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
     public async ValueTask<CacheEntryStream?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
         await group.Api.OpenAnyTypeAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
 
-    /// <summary>Removes the entries with a tag, or those whose keys start with a prefix, on every member.</summary>
-    public ValueTask InvalidateAsync(string? tag, string? prefix, CancellationToken cancellationToken)
+    /// <summary>Removes the entries with any of the tags, or the keys with a prefix, on every member.</summary>
+    public ValueTask InvalidateAsync(string[]? tags, string? prefix, CancellationToken cancellationToken)
     {
-        switch (tag, prefix)
+        switch (tags, prefix)
         {
             case (not null, null):
-                ApiArguments.Tags([tag]);
-                return AwaitRemovalAsync(group.RemoveByTagAsync(tag, cancellationToken));
+                foreach (string tag in tags) ApiArguments.Tags([tag]);
+                return AwaitRemovalAsync(RemoveByTagsAsync(tags, cancellationToken));
             case (null, not null):
                 return AwaitRemovalAsync(group.RemoveByPrefixAsync(ApiArguments.Prefix(prefix), cancellationToken));
             default:
@@ -233,6 +236,14 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
         // Half of the limit, so that a hundred keys stay: their values are rarely as long as their reservation.
         if (IoThreadLimits.MustLeaveToCopy(maxBytes / 2)) await IoThread.LeaveAsync();
         return await group.GetManyAsync(keys, maxBytes, cancellationToken);
+    }
+
+    private async ValueTask RemoveByTagsAsync(string[] tags, CancellationToken cancellationToken)
+    {
+        foreach (string[] batch in tags.Distinct(StringComparer.Ordinal).Chunk(MaxConcurrentRemovals))
+        {
+            await Task.WhenAll(batch.Select(tag => group.RemoveByTagAsync(tag, cancellationToken).AsTask()));
+        }
     }
 
     /// <summary>Reads the entry of the empty key, which the members' pages of entries cannot contain.</summary>

@@ -51,6 +51,29 @@ public sealed class KubernetesTests(Engine engine)
     }
 
     [Fact]
+    public async Task Extra_variables_and_volumes_reach_the_pod()
+    {
+        Shell.Needs("helm");
+        const string Values = """
+            extraEnv: [{name: SHOP, valueFrom: {secretKeyRef: {name: shop, key: url}}}]
+            extraVolumes: [{name: api, secret: {secretName: api}}]
+            extraVolumeMounts: [{name: api, mountPath: /etc/api}]
+            """;
+
+        string manifests = await Shell.Local.RunAsync($"{Template} -f - <<<{Shell.Quote(Values)}");
+
+        GetList("env").ShouldContain("""- {"name":"SHOP","valueFrom":{"secretKeyRef":{"key":"url","name":"shop"}}}""");
+        GetList("volumeMounts").ShouldContain("""- {"mountPath":"/etc/api","name":"api"}""");
+        GetList("volumes").ShouldContain("""- {"name":"api","secret":{"secretName":"api"}}""");
+
+        IEnumerable<string> GetList(string key) => manifests.Split('\n')
+            .Select(line => line.Trim())
+            .SkipWhile(line => line != $"{key}:")
+            .Skip(1)
+            .TakeWhile(line => !line.EndsWith(':'));
+    }
+
+    [Fact]
     public async Task The_documented_values_turn_on_TLS_and_tokens()
     {
         Shell.Needs("helm");

@@ -28,6 +28,9 @@ public sealed class SystemdTests(Engine engine)
         status.ShouldContain(" / / ro,");
 
         string log = await shell.RunAsync("""
+            echo '{"Pinyon": {"Groups": {"notes": {"From": "file:/usr/share"}}}}' >/etc/pinyon/appsettings.json
+            systemctl reload pinyon
+            until [[ $(journalctl) == *'added group notes'* ]]; do sleep 0.3; done
             sed -i 's/^WatchdogSec=.*/WatchdogSec=2/' /etc/systemd/system/pinyon.service
             systemctl daemon-reload
             systemctl restart pinyon

@@ -63,5 +63,11 @@ resources:
 # settings as /etc/pinyon/files/KEY.
 filesSecretName: ""
 
+# Further variables, volumes and mounts in the format of a pod, as for the secrets of an origin. The configuration refers
+# to them as {env:NAME} and {file:PATH}. A node notices a changed file, unless it is mounted with a subPath.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
 nodeSelector: {}
 tolerations: []

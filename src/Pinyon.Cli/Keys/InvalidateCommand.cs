@@ -8,7 +8,10 @@ namespace Pinyon.Cli.Keys;
 /// <summary><c>pinyon invalidate</c>: removes a group's entries by tag, by key prefix, or all of them.</summary>
 internal sealed class InvalidateCommand : CliCommand
 {
-    private readonly Option<string?> _tag = TextOption("--tag", "tag", "Remove the entries that have this tag.");
+    private readonly Option<string[]> _tag = new("--tag")
+    {
+        Description = "Remove the entries that have this tag. Repeat the option for more tags.",
+    };
 
     private readonly Option<string?> _prefix =
         TextOption("--prefix", "text", "Remove the entries whose keys begin with this.");
@@ -30,11 +33,17 @@ internal sealed class InvalidateCommand : CliCommand
     {
         ParseResult arguments = context.Arguments;
         RequireAtMostOne(arguments, _tag, _prefix, _all);
+        string[] tags = arguments.GetValue(_tag) ?? [];
         var invalidation = new Invalidation(
-            context.Group, arguments.GetValue(_tag), arguments.GetValue(_prefix), arguments.GetValue(_all));
+            context.Group,
+            tags is [var only] ? only : null,
+            tags.Length > 1 ? tags : null,
+            arguments.GetValue(_prefix),
+            arguments.GetValue(_all));
         (string operation, string entries) = invalidation switch
         {
             { Tag: { } tag } => ("invalidate".With("tag", tag), $"the entries with the tag '{tag}'"),
+            { Tags: not null } => ("invalidate".WithEach("tag", tags), $"the entries with any of {tags.Length} tags"),
             { Prefix: { } prefix } => ("invalidate".With("prefix", prefix), $"the keys that begin with '{prefix}'"),
             { All: true } => ("clear", "all entries"),
             _ => throw new CommandException(ExitCode.Usage, "Select the entries with --tag, --prefix or --all."),

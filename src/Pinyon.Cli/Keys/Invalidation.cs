@@ -1,4 +1,4 @@
 namespace Pinyon.Cli.Keys;
 
-/// <summary>The entries that <c>pinyon invalidate</c> removed: those with a tag, with a prefix, or all.</summary>
-internal sealed record Invalidation(string Group, string? Tag, string? Prefix, bool All);
+/// <summary>The entries that <c>pinyon invalidate</c> removed: by one tag, by several, by a prefix, or all.</summary>
+internal sealed record Invalidation(string Group, string? Tag, string[]? Tags, string? Prefix, bool All);

@@ -14,6 +14,11 @@ internal sealed record AccessDenial(int Status, string? Challenge, string Messag
         "Bearer",
         "This node refuses all tokens, because it cannot use its token file. The node's log says why.");
 
+    public static AccessDenial BasicFromBrowser { get; } = new(
+        StatusCodes.Status401Unauthorized,
+        "Bearer",
+        "A browser cannot use Basic authentication. Send the token in the header 'Authorization: Bearer TOKEN'.");
+
     public static AccessDenial PublicClient { get; } =
         new(StatusCodes.Status403Forbidden, Challenge: null, PublicClientDetector.RefusalMessage);
 

@@ -42,6 +42,9 @@ internal sealed class ClientGrant
     /// <summary>The empty grant of every HTTP and gRPC client while the token file cannot be used.</summary>
     public static ClientGrant UnusableTokenFile { get; } = new([]) { Denial = AccessDenial.UnusableTokenFile };
 
+    /// <summary>The empty grant of a browser that uses Basic authentication.</summary>
+    public static ClientGrant BasicFromBrowser { get; } = new([]) { Denial = AccessDenial.BasicFromBrowser };
+
     /// <summary>The empty grant of a client with a public address, on a node without a token file.</summary>
     public static ClientGrant PublicClient { get; } = new([]) { Denial = AccessDenial.PublicClient };
 

@@ -1,3 +1,5 @@
+using System.Buffers.Text;
+using System.Text;
 using Microsoft.Extensions.Primitives;
 using Pinyon.Configuration;
 using Pinyon.Peering.Identity;
@@ -6,16 +8,21 @@ using Pinyon.Server.Configuration.Values;
 namespace Pinyon.Server.Access;
 
 /// <summary>
-/// Authenticates HTTP requests by their bearer token (RFC 6750), and determines their permissions. If no token file is
-/// configured, a request has all permissions, or none if it comes from a public address.
+/// Authenticates HTTP requests by their token, and determines their permissions. If no token file is configured, a
+/// request has all permissions, or none if it comes from a public address.
 /// </summary>
 /// <remarks>
 /// A token is valid only while the file demonstrably lists it. At startup, any mistake in the file is an error. After a
 /// change, a malformed line grants nothing, and a file that cannot be read grants nothing to anyone.
+/// <para>
+/// A token is a bearer token (RFC 6750), or the password of Basic authentication (RFC 7617). A browser would remember
+/// such a password and add it to requests that other sites cause, so it is neither asked for one nor may send one.
+/// </para>
 /// </remarks>
 internal sealed partial class TokenAuthenticator : IDisposable
 {
-    private const string Scheme = "Bearer ";
+    private const string BearerScheme = "Bearer ";
+    private const string BasicScheme = "Basic ";
     private const int MaxListedGroups = 10;
 
     private readonly string? _file;
@@ -73,6 +80,7 @@ internal sealed partial class TokenAuthenticator : IDisposable
         ConnectionInfo connection = context.Connection;
         IHeaderDictionary headers = context.Request.Headers;
         if (RefusesPublicClients && FindPublicClient(connection, headers) is { } refused) return refused;
+        if (IsEnabled && IsBasicFromBrowser(headers)) return ClientGrant.BasicFromBrowser;
 
         ClientGrant grant = Authenticate(headers.Authorization);
         if (grant == ClientGrant.UnknownToken) WrongTokens?.Report(protocol, connection.RemoteIpAddress);
@@ -86,13 +94,26 @@ internal sealed partial class TokenAuthenticator : IDisposable
         if (_tokens is null) return ClientGrant.Unlimited;
         if (_tokens.Current.IsUnusable) return ClientGrant.UnusableTokenFile;
         if (authorization.Count == 0) return ClientGrant.MissingToken;
-        return authorization is [{ } text] && text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
-            ? _tokens.Current.GetGrant(text[Scheme.Length..].Trim())
-            : ClientGrant.UnknownToken;
+        string? token = GetCredentials(authorization, BearerScheme) ?? GetBasicPassword(authorization);
+        return token is null ? ClientGrant.UnknownToken : _tokens.Current.GetGrant(token);
     }
 
     /// <summary>Stops polling the token file.</summary>
     public void Dispose() => _tokens?.Dispose();
+
+    private static string? GetCredentials(StringValues authorization, string scheme) =>
+        authorization is [{ } text] && text.StartsWith(scheme, StringComparison.OrdinalIgnoreCase)
+            ? text[scheme.Length..].Trim()
+            : null;
+
+    private static string? GetBasicPassword(StringValues authorization) =>
+        GetCredentials(authorization, BasicScheme) is { } encoded && Base64.IsValid(encoded)
+            ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)).Split(':', 2).ElementAtOrDefault(1)
+            : null;
+
+    private static bool IsBasicFromBrowser(IHeaderDictionary headers) =>
+        GetCredentials(headers.Authorization, BasicScheme) is not null
+        && (headers.ContainsKey("Origin") || headers.ContainsKey("Sec-Fetch-Site"));
 
     private static ClientGrant? FindForwardedClient(IHeaderDictionary headers, string name, string prefix) =>
         headers.TryGetValue(name, out StringValues lines) && ForwardedHeaderParser.HasPublicClient(lines, prefix)

@@ -3,6 +3,7 @@ using System.Net;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Configuration;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Configuration;
 
@@ -44,6 +45,9 @@ internal sealed record ConfigurationInput
 
     /// <summary>Receives the path of each file or directory that a setting names, before it is read.</summary>
     public Action<string>? OnPathNamed { get; init; }
+
+    /// <summary>Collects the files that the settings name, at startup and in every reload.</summary>
+    public NamedFileSet NamedFiles { get; } = new();
 
     public static ConfigurationInput FromProcess(IReadOnlyList<string> arguments) => new()
     {

@@ -39,6 +39,7 @@ internal sealed class ConfiguredGroup
 
     private readonly ConfiguredHeader[] _headers;
     private readonly Action<string>? _onPathNamed;
+    private readonly NamedFileSet _namedFiles;
     private KeyTemplate _keys = KeyTemplate.WholeKey;
     private SqlQuery? _query;
     private Secret? _connection;
@@ -52,6 +53,7 @@ internal sealed class ConfiguredGroup
         Options = options;
         Reader = reader;
         _onPathNamed = input.OnPathNamed;
+        _namedFiles = input.NamedFiles;
         HasOrigin = reader.Find("From") is not null;
         if (!HasOrigin && reader.FindEmptyText("From") is { } empty)
         {
@@ -144,9 +146,17 @@ internal sealed class ConfiguredGroup
     /// <summary>Creates the origin's loader, with the current texts of the <see cref="Secrets"/>.</summary>
     public IOriginLoader CreateLoader(OriginLog log, TimeProvider time)
     {
-        if (Directory is not null) return new FileLoader(Directory, MaxValueBytes, Options.LoadedTimeToLive, time);
+        if (Directory is { } root)
+        {
+            return new FileLoader(root, MaxValueBytes, Options.LoadedTimeToLive, time) { HiddenFiles = _namedFiles };
+        }
+
         if (Database is not { } kind) return new HttpLoader(GetHttpOptions(), Options, log, time);
-        return new SqlLoaderOptions(kind, _connection!.Text, _query!, (int)MaxValueBytes, Options).CreateLoader(log);
+
+        var source = new SqlLoaderOptions(kind, _connection!.Text, _query!, (int)MaxValueBytes, Options);
+        SqlLoader loader = source.CreateLoader(log);
+        _namedFiles.Add(loader.Files.OfType<string>().Where(file => file.Length > 0));
+        return loader;
     }
 
     /// <summary>Returns the options for the loader of a group whose origin is a web server.</summary>
@@ -235,6 +245,12 @@ internal sealed class ConfiguredGroup
 
     private Parsed<string> ReadUrl(string text)
     {
+        if (OriginUrlTemplate.FindUnsupportedExpression(text, _keys) is { } expression)
+        {
+            return Invalid($"has {expression}, but only {{name}} and {{+name}} are supported; write each part on its "
+                + "own, as in ?w={w}&h={h}, or write %7B and %7D for literal braces");
+        }
+
         // Without a key template, other words in braces are ordinary text, as long as the URL has {key}.
         Origin = OriginUrlTemplate.TryParse(text, _keys);
         string? unknown = KeyTemplate.Placeholder().Matches(text)

@@ -33,6 +33,7 @@ internal sealed class Secret
     {
         string path = Path.Combine(input.Directory, name);
         input.OnPathNamed?.Invoke(path);
+        input.NamedFiles.Add(path);
         Parsed<string> text = Decode(SmallFile.Read(path));
         return Create(text, path, $"names '{SecretRedactor.Redact(name)}', which ", findError);
     }

@@ -41,6 +41,7 @@ internal sealed class ServerOptionsReader
         _errors = _node.ConfigurationErrors;
         _errors.AddRange(errors);
         _settings = new SettingSources(flags, input, _errors);
+        input.NamedFiles.Add(_settings.Files);
         _compatibility = new CompatibilityFlags(_settings, input, _errors, _warnings);
         _compatibility.Translate();
         _node.Etcd = new EtcdDiscoveryOptions([]) { Peers = _compatibility.ExpectedMembers };
@@ -624,6 +625,7 @@ internal sealed class ServerOptionsReader
         if (_settings.Read(flag, FileName) is not { } name) return null;
         string path = Path.GetFullPath(Path.Combine(_input.Directory, name));
         _input.OnPathNamed?.Invoke(path);
+        _input.NamedFiles.Add(path);
         return path;
     }
 }

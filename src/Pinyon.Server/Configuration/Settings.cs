@@ -121,8 +121,9 @@ internal static class Settings
         new("--http-key FILE", "The private key (PEM) of --http-cert. Anyone who can read it can act as this node."),
         new("--tokens FILE", "A file that lists up to 1,000 client access tokens, each as a hash with its permissions "
             + "(read, write or admin) for the whole node or for some cache groups. Clients must then send the header "
-            + "Authorization: Bearer TOKEN. Create a token with --new-token. The file is reloaded every second. "
-            + "Without a peer secret, a peer certificate or --insecure-peers, the peer port stays closed.")
+            + "Authorization: Bearer TOKEN, or a Basic password. Create a token with --new-token. The file is "
+            + "reloaded every second. Without a peer secret, a peer certificate or --insecure-peers, the peer port "
+            + "stays closed.")
             { DefaultText = "none, clients in private networks may do everything except stop the node" },
         new("--allow-public on|off", "Lets clients with public addresses use this node without --tokens. Otherwise "
             + "such a node serves only its own machine and private networks, and answers health probes from anywhere.",

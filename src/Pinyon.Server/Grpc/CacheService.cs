@@ -278,7 +278,9 @@ internal sealed class CacheService(
     public override async Task<InvalidateResponse> Invalidate(InvalidateRequest request, ServerCallContext context)
     {
         await Open(request.Group, context).InvalidateAsync(
-            request.HasTag ? request.Tag : null, request.HasPrefix ? request.Prefix : null, context.CancellationToken);
+            request.HasTag ? [request.Tag] : null,
+            request.HasPrefix ? request.Prefix : null,
+            context.CancellationToken);
         return new InvalidateResponse();
     }
 

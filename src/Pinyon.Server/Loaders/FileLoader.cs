@@ -39,6 +39,9 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
 
     private readonly string _directory = Path.GetFullPath(directory);
 
+    /// <summary>The files that count as missing.</summary>
+    public NamedFileSet HiddenFiles { get; init; } = new();
+
     public string Name => $"file:{directory}";
 
     public string Identity => $"file:{Path.TrimEndingDirectorySeparator(_directory)}";
@@ -67,9 +70,18 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
                 // Each read opens the file again, because RandomAccess ignores the offset of a non-blocking handle.
                 cancellationToken.ThrowIfCancellationRequested();
                 using SafeFileHandle? file = TryOpen(path);
-                if (file is null) missing = path;
-                else if (TryLoad(file, validator, cancellationToken) is { } result) return result;
-                else if (++reads == MaxReads) return LoadResult.Failed(BeingWritten);
+                if (file is null || HiddenFiles.Contains(file))
+                {
+                    missing = path;
+                    continue;
+                }
+
+                // A file that was replaced since it was opened can be the previous version of a hidden file.
+                string? current = FilePathResolver.Resolve(_directory, key);
+                if (current is null || !NamedFileSet.IsSameFile(file, current)) continue;
+
+                if (TryLoad(file, validator, cancellationToken) is { } result) return result;
+                if (++reads == MaxReads) return LoadResult.Failed(BeingWritten);
             }
 
             return Directory.Exists(_directory)

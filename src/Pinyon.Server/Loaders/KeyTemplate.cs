@@ -24,9 +24,11 @@ internal sealed partial class KeyTemplate
     /// <summary>The template as a regular expression, or null if the only part is the whole key.</summary>
     private readonly Regex? _pattern;
 
+    private readonly string _text;
+
     private KeyTemplate(string text, string[] names, Regex? pattern)
     {
-        Text = text;
+        _text = text;
         Names = names;
         _pattern = pattern;
     }
@@ -34,13 +36,17 @@ internal sealed partial class KeyTemplate
     /// <summary>The default template, whose only part, <c>key</c>, is the whole key.</summary>
     public static KeyTemplate WholeKey { get; } = new(WholeKeyText, ["key"], pattern: null);
 
-    public string Text { get; }
+    /// <summary>
+    /// Differs between templates that split a key differently. Release 0.3.0 made every part as long as possible, and
+    /// used the template's text, so a template with a lazy part needs another identity.
+    /// </summary>
+    public string Identity => LazyPart().IsMatch(_text) ? $"{_text} (lazy)" : _text;
 
     /// <summary>The names of the parts, in the order in which <see cref="Match"/> returns them.</summary>
     public string[] Names { get; }
 
     /// <summary>A key that matches this template, with 0 for each part.</summary>
-    public string SampleKey => Placeholder().Replace(Text, "0");
+    public string SampleKey => Placeholder().Replace(_text, "0");
 
     /// <summary>Returns the template, or null if the text does not have the <see cref="ExpectedFormat"/>.</summary>
     public static KeyTemplate? TryParse(string text)
@@ -49,12 +55,14 @@ internal sealed partial class KeyTemplate
 
         var pattern = new StringBuilder(@"\A");
         List<string> names = [];
+        int[] lazyParts = [.. LazyPart().Matches(text).Select(part => part.Index)];
         int position = 0;
         foreach (Match placeholder in Placeholder().Matches(text))
         {
             bool followsPart = names.Count > 0 && placeholder.Index == position;
             if (followsPart || !TryAppendLiteral(pattern, text[position..placeholder.Index])) return null;
-            pattern.Append(placeholder.Groups["slashes"].Success ? "(.+)" : "([^/]+)");
+            pattern.Append(placeholder.Groups["slashes"].Success ? "(.+" : "([^/]+");
+            pattern.Append(lazyParts.Contains(placeholder.Index) ? "?)" : ")");
             names.Add(placeholder.Groups["name"].Value);
             position = placeholder.Index + placeholder.Length;
         }
@@ -68,8 +76,8 @@ internal sealed partial class KeyTemplate
     }
 
     /// <summary>
-    /// Returns the parts of a key, or null if the key does not match. If the key can be split in several ways, the
-    /// earlier parts are as long as possible.
+    /// Returns the parts of a key, or null if the key does not match. If the key can be split in several ways, a
+    /// part before a <c>{+name}</c> ends at its first separator, and any other part at its last.
     /// </summary>
     public ReadOnlyMemory<byte>[]? Match(CacheKey key)
     {
@@ -84,6 +92,13 @@ internal sealed partial class KeyTemplate
     /// <summary>Matches <c>{name}</c> or <c>{+name}</c>, in the template of a key or of a URL.</summary>
     [GeneratedRegex(@"\{(?<slashes>\+)?(?<name>[A-Za-z][A-Za-z0-9_]*)\}", RegexOptions.None, 1000)]
     public static partial Regex Placeholder();
+
+    /// <summary>
+    /// Matches the opening brace of a part that could take text from a later <c>{+name}</c>. A part without slashes
+    /// cannot if the template has a slash between the two.
+    /// </summary>
+    [GeneratedRegex(@"\{(?=(?:\+.*|[^/]*)\{\+)", RegexOptions.Singleline, 1000)]
+    private static partial Regex LazyPart();
 
     // A brace outside a placeholder is refused, because it is probably a mistake such as {id:int} or {*path}.
     private static bool TryAppendLiteral(StringBuilder pattern, string literal)

@@ -68,6 +68,11 @@ internal static partial class LinuxFile
         return $"{status.Device:x}-{status.Inode:x}-{status.ChangeSeconds:x}.{status.ChangeNanoseconds:x}";
     }
 
+    /// <summary>Returns true if a path, whose links are followed, leads to an open regular file.</summary>
+    /// <exception cref="IOException">The path does not exist or is not accessible.</exception>
+    public static bool IsSameFile(SafeFileHandle file, string path) =>
+        GetRegularFileId(AtFdCwd, path, flags: 0) == GetRegularFileId((int)file.DangerousGetHandle(), "", AtEmptyPath);
+
     /// <summary>Returns the inode and device number of a file, or null if it is not a regular file.</summary>
     private static FileId? GetRegularFileId(int directory, string path, int flags)
     {

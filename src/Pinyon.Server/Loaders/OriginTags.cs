@@ -35,7 +35,7 @@ internal static partial class OriginTags
 
     /// <summary>
     /// Returns the tags in a query's column: a JSON array, an array of PostgreSQL, or text in which commas or white
-    /// space separate the tags.
+    /// space separate the tags. Such a text is also a tag as a whole.
     /// </summary>
     public static string[] FromColumn(ReadOnlySpan<byte> column)
     {
@@ -44,8 +44,15 @@ internal static partial class OriginTags
         {
             ['[', ..] json => ParseJsonArray(json),
             ['{', .. var items, '}'] => ParseQuotedList(items),
-            string text => text.Split([',', ' ', '\t', '\r', '\n'], WithoutBlanks),
+            string text => SplitText(text),
         };
+    }
+
+    // A text that is too long for a tag cannot be purged either, so omitting it leaves no entry behind.
+    private static string[] SplitText(string text)
+    {
+        string[] words = text.Split([',', ' ', '\t', '\r', '\n'], WithoutBlanks);
+        return TagList.Validate([text]) is null ? [.. words.Union([text], StringComparer.Ordinal)] : words;
     }
 
     /// <summary>Returns a result with tags or, if they do not fit, a result that is not cached.</summary>

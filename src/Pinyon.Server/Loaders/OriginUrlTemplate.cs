@@ -55,11 +55,11 @@ internal sealed partial class OriginUrlTemplate
     public bool UsesTls => _server.Scheme is "https";
 
     /// <summary>Differs between templates that map a key to different URLs.</summary>
-    public string Identity => $"{_keys.Text} {Server}{_prefix}"
+    public string Identity => $"{_keys.Identity} {Server}{_prefix}"
         + string.Concat(_variables.Select(each => $"{{{(each.KeepsSlashes ? "+" : "")}{each.Part}}}{each.Suffix}"));
 
     /// <summary>Returns the template, or null if the text does not have the <see cref="ExpectedFormat"/>.</summary>
-    /// <param name="text">The template. Braces around anything but the name of a part are ordinary text.</param>
+    /// <param name="text">The template. Braces that are no expression of RFC 6570 are ordinary text.</param>
     /// <param name="keys">Names the parts of a key. The default is <see cref="KeyTemplate.WholeKey"/>.</param>
     public static OriginUrlTemplate? TryParse(string text, KeyTemplate? keys = null)
     {
@@ -70,7 +70,7 @@ internal sealed partial class OriginUrlTemplate
         string target = url.Groups["target"].Value;
         MatchCollection placeholders = KeyTemplate.Placeholder().Matches(target);
         Match[] found = [.. placeholders.Where(each => keys.Names.Contains(each.Groups["name"].Value))];
-        if (found.Length == 0) return null;
+        if (found.Length == 0 || FindUnsupportedExpression(text, keys) is not null) return null;
 
         Variable[] variables =
         [
@@ -82,6 +82,15 @@ internal sealed partial class OriginUrlTemplate
         ];
         return new OriginUrlTemplate(server, keys, Escape(target[..found[0].Index]), variables);
     }
+
+    /// <summary>
+    /// Returns an expression of RFC 6570 that would be sent literally, such as <c>{?w,h}</c> or <c>{key:2}</c>, or
+    /// null. A list without an operator or a part of the key is ordinary text, as in a GraphQL query.
+    /// </summary>
+    public static string? FindUnsupportedExpression(string text, KeyTemplate keys) => Expression().Matches(text)
+        .Where(each => !KeyTemplate.Placeholder().IsMatch(each.Value))
+        .FirstOrDefault(each => each.Groups["operator"].Success
+            || each.Groups["name"].Captures.Any(name => keys.Names.Contains(name.Value)))?.Value;
 
     /// <summary>Returns true if an absolute URL has the scheme, host and port of this template.</summary>
     public bool IsSameOrigin(Uri url) =>
@@ -179,6 +188,10 @@ internal sealed partial class OriginUrlTemplate
     /// </summary>
     [GeneratedRegex(@"^(?<server>https?://[^/\\?#@{]+)(?<target>/[^#]*)", RegexOptions.IgnoreCase, 1000)]
     private static partial Regex ValidUrl();
+
+    /// <summary>Matches an optional operator and a list of names with optional modifiers, in braces.</summary>
+    [GeneratedRegex(@"\{(?<operator>[+#./;?&*])?(?:(?<name>\w+)(?::\w+|\*)?(?:,|(?=\})))+\}", RegexOptions.None, 1000)]
+    private static partial Regex Expression();
 
     /// <summary>
     /// Matches the characters that RFC 3986 does not allow in a path or query, and a <c>%</c> that starts no escape.

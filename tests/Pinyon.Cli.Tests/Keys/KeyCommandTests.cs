@@ -191,6 +191,16 @@ public sealed class KeyCommandTests : IAsyncLifetime
         (await ScanAsync()).ShouldBe(["c"]);
     }
 
+    [Fact]
+    public async Task Invalidate_takes_several_tags()
+    {
+        foreach (string key in (string[])["a", "b", "c"]) await _cli.RunAsync("set", key, "v", "--tag", key);
+
+        (await _cli.RunAsync("invalidate", "--tag", "a", "--tag", "c", "--json")).Output
+            .ShouldBe("{\"group\":\"default\",\"tags\":[\"a\",\"c\"],\"all\":false}\n");
+        (await ScanAsync()).ShouldBe(["b"]);
+    }
+
     [Theory]
     [InlineData("y\n", true)]
     [InlineData("n\n", false)]

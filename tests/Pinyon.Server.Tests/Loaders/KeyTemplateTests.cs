@@ -22,6 +22,11 @@ public sealed class KeyTemplateTests
     [InlineData("{id}/{w}x{h}", "7/x10", null)]
     [InlineData("{id}/{w}x{h}", "a/7/20x10", null)]
     [InlineData("{+path}@{v}", "a/b\n@2", "a/b\n|2")]
+    [InlineData("{site}:{+page}", "wiki:Category:Trees", "wiki|Category:Trees")]
+    [InlineData("{a}:{b}:{+c}", "w:x:y:z", "w|x|y:z")]
+    [InlineData("{+repo}:{+path}", "a/b:c/d:e", "a/b|c/d:e")]
+    [InlineData("{a}:{+b}@{c}", "v:w:x@y@z", "v|w:x@y|z")]
+    [InlineData("{name}-{version}/{+file}", "my-lib-1.0/a-b/c", "my-lib|1.0|a-b/c")]
     [InlineData("松.{a} (x)", "松.子 (x)", "子")]
     [InlineData("松.{a} (x)", "松-子 (x)", null)]
     [InlineData("user:{id}.", "user:7.\n", null)]
@@ -83,6 +88,30 @@ public sealed class KeyTemplateTests
         }
 
         accepted.ShouldBeGreaterThan(500);
+    }
+
+    [Fact]
+    public void A_key_splits_into_the_parts_that_it_was_joined_from_whatever_its_last_part_contains()
+    {
+        string[] separators = [":", "::", "-", ".", "@v", "/", "松"];
+        string[] letters = ["a", "7", "é", " ", "%"];
+        for (int seed = 0; seed < Tier.Size(30, 1_000); seed++)
+        {
+            var random = new Random(seed);
+            string[] used = random.GetItems(separators, random.Next(1, 4));
+            string text = string.Concat(used.Select((separator, i) => $"{{p{i}}}{separator}")) + "{+rest}";
+            KeyTemplate template = KeyTemplate.TryParse(text)!;
+            for (int round = 0; round < 50; round++)
+            {
+                string[] parts = [.. used.Select(_ => CreateText(letters)), CreateText([.. letters, .. separators])];
+                string key = string.Concat(parts.Zip([.. used, ""], (part, separator) => part + separator));
+
+                template.Match(key).ShouldNotBeNull().Select(part => Encoding.UTF8.GetString(part.Span))
+                    .ShouldBe(parts, $"seed {seed}: {text} {key}");
+            }
+
+            string CreateText(string[] fragments) => string.Concat(random.GetItems(fragments, random.Next(1, 6)));
+        }
     }
 
     private static byte[] CreatePart(Random random) =>

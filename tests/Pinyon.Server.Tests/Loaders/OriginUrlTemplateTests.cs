@@ -17,6 +17,9 @@ public sealed class OriginUrlTemplateTests
     [InlineData("http://h/{+key}", "cats/tom ?#%2e.jpg", "http://h/cats/tom%20%3F%23%252e.jpg")]
     [InlineData("http://h/{+key}", "/evil/a", null)]
     [InlineData("http://h/{key}/{+key}", "a/b", "http://h/a%2Fb/a/b")]
+    [InlineData("http://h/?q={a(id:{key}){b,c}}", "7", "http://h/?q=%7Ba(id:7)%7Bb,c%7D%7D")]
+    [InlineData("http://h/?q={\"id\":{key}}", "7", "http://h/?q=%7B%22id%22:7%7D")]
+    [InlineData("http://h/{key}%7B?w%7D", "7", "http://h/7%7B?w%7D")]
     [InlineData("http://h/a/../{key}?q={other}", "7", "http://h/a/../7?q=%7Bother%7D")]
     public void Only_the_plus_sign_keeps_slashes_and_the_rest_of_a_template_stays_as_written(
         string template, string key, string? address) =>
@@ -79,6 +82,15 @@ public sealed class OriginUrlTemplateTests
     [InlineData("http://user:word@h/{key}")]
     [InlineData("http://h/#{key}")]
     [InlineData("file:///etc/{key}")]
+    [InlineData("http://h/{key}{?w,h}")]
+    [InlineData("http://h/{key}?a=1{&b}")]
+    [InlineData("http://h/{key}{.format}")]
+    [InlineData("http://h/{key}{/path*}")]
+    [InlineData("http://h/{key}{;v}")]
+    [InlineData("http://h/{key}{#part}")]
+    [InlineData("http://h/{key:2}/{key}")]
+    [InlineData("http://h/{key}/{key*}")]
+    [InlineData("http://h/{key}/{+a,key}")]
     public void A_template_that_is_not_a_valid_origin_URL_is_refused(string text) =>
         OriginUrlTemplate.TryParse(text).ShouldBeNull();
 }

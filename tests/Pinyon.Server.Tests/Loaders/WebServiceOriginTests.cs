@@ -419,6 +419,8 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     [InlineData(""" "From": "http://h/{id}/{hight}", "KeyTemplate": "{id}/{height}" """, "has {hight}")]
     [InlineData(""" "From": "http://h/{a}", "KeyTemplate": "{a}{b}" """, "KeyTemplate")]
     [InlineData(""" "From": "http://h/{a}", "KeyTemplate": "x{a}", "CheckKey": "7" """, "must match")]
+    [InlineData(""" "From": "http://h/{id}{?w,h}", "KeyTemplate": "{id}/{w}x{h}" """, "has {?w,h}")]
+    [InlineData(""" "From": "http://h/{/key}?token=first-secret" """, "has {/key}")]
     [InlineData(""" "From": "file:.", "KeyTemplate": "x{a}" """, "needs a web server or a database")]
     [InlineData(""" "From": "file:.", "Headers": {"Accept": "x"} """, "needs a web server")]
     [InlineData(""" "From": "https://h/{key}", "CaFile": "token" """, "has no certificate")]
@@ -451,12 +453,23 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     [InlineData("""["a b", 7, null]""", "a b|7")]
     [InlineData("""{a,"b c","d\"e"}""", "a|b c|d\"e")]
     [InlineData("{}", "")]
-    [InlineData("a, b\nc", "a|b|c")]
+    [InlineData("a, b\nc", "a|b|c|a, b\nc")]
+    [InlineData("Home Office  ", "Home|Office|Home Office")]
+    [InlineData("one", "one")]
+    [InlineData(" ", "")]
     [InlineData("""["a", ["b"]]""", "a|\0")]
     [InlineData("""["a", """, "\0")]
     [InlineData("{{a},{b}}", "\0")]
     public void A_column_lists_tags_as_JSON_as_an_array_or_as_text(string column, string tags) =>
         string.Join('|', OriginTags.FromColumn(Encoding.UTF8.GetBytes(column))).ShouldBe(tags);
+
+    [Fact]
+    public void A_text_column_that_is_too_long_for_one_tag_keeps_the_tags_of_its_words()
+    {
+        string[] words = [new('a', 200), new('é', 30)];
+
+        OriginTags.FromColumn(Encoding.UTF8.GetBytes(string.Join(' ', words))).ShouldBe(words);
+    }
 
     private async Task ShouldReloadOnlyAfterPurgeAsync(OriginNode node, string tag)
     {

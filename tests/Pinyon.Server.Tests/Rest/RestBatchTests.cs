@@ -203,6 +203,22 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
         (await _client.SendAsync("GET /v1/groups/other/keys/user:1")).ShouldHaveStatus(200);
     }
 
+    [Fact]
+    public async Task One_invalidation_takes_many_tags_and_removes_nothing_if_one_is_invalid()
+    {
+        string[] paths = ["a?tag=0", "b?tag=999", "c?tag=Home+Office", "d?tag=home+office"];
+        foreach (string path in paths) await _client.SendAsync($"PUT {Group}/keys/{path}", "x");
+        string tags = string.Join('&', Enumerable.Range(0, 1000).Select(tag => $"tag={tag}"));
+
+        (await _client.SendAsync($"POST {Group}/invalidate?tag=0&tag=%00expired")).ShouldHaveStatus(400);
+        (await _client.SendAsync($"POST {Group}/invalidate?tag=0&tag=")).ShouldHaveStatus(400);
+        (await ScanAsync("")).Length.ShouldBe(4);
+
+        (await _client.SendAsync($"POST {Group}/invalidate?{tags}")).ShouldHaveStatus(204);
+        (await _client.SendAsync($"POST {Group}/invalidate?tag=x&tag=Home+Office&tag=x")).ShouldHaveStatus(204);
+        (await ScanAsync("")).ShouldBe(["d"]);
+    }
+
     /// <summary>Returns the JSON text of one field in each item, or null where the field is absent.</summary>
     private static string?[] Field(JsonElement[] items, string name) =>
         [.. items.Select(item => item.TryGetProperty(name, out JsonElement field) ? field.GetRawText() : null)];

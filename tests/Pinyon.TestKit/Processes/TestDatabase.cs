@@ -42,6 +42,12 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
         : $"Host={Address};Port={Port};SslMode={(kind == "postgres" ? "Require" : "Required")};"
             + $"Database=shop;Username=jay;Password={Password}";
 
+    /// <summary>The working directory of the server.</summary>
+    public string Folder => _directory;
+
+    /// <summary>The PEM file with which the server's certificate can be verified.</summary>
+    public string CaFile => Path.Combine(_directory, kind == "mysql" ? "data/ca.pem" : "cert");
+
     private string Address => Host?.Address ?? "127.0.0.1";
 
     private static string[] SystemPostgres =>

@@ -47,6 +47,9 @@ spec:
             - {name: grpc, containerPort: 8001}
             {{- end }}
           env:
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: PINYON__HTTP, value: "[::]:8000"}
             - {name: PINYON__RESP, value: "{{ if .Values.resp }}[::]:6379{{ end }}"}
@@ -112,6 +115,9 @@ spec:
             {{- if .Values.filesSecretName }}
             - {name: files, mountPath: /etc/pinyon/files, readOnly: true}
             {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: cluster
           secret: {secretName: {{ .Values.secretName | quote }}, defaultMode: 0440}
@@ -122,4 +128,7 @@ spec:
         {{- with .Values.filesSecretName }}
         - name: files
           secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
         {{- end }}

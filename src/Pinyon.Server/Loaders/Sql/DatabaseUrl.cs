@@ -1,13 +1,21 @@
 using System.Data.Common;
+using System.Text.RegularExpressions;
 
 namespace Pinyon.Server.Loaders.Sql;
 
 /// <summary>
-/// Converts the URL of a database, such as <c>postgres://USER:PASSWORD@HOST:PORT/NAME?sslmode=require</c>, to the
-/// connection string that its driver expects.
+/// Reads the URL of a database, such as <c>postgres://USER:PASSWORD@HOST:PORT/NAME?sslmode=require</c>, into the
+/// settings of its driver.
 /// </summary>
-internal static class DatabaseUrl
+/// <remarks>
+/// The grammar is that of libpq, which <see cref="Uri"/> cannot parse: every part is optional, there can be several
+/// hosts, and a password can contain <c>?</c> and <c>#</c>. Each part is the default of a parameter, such as
+/// <c>host</c>. No error quotes a value, because a mistake can move the password into any part.
+/// </remarks>
+internal static partial class DatabaseUrl
 {
+    private const string EncodingAdvice = "the user, the password and the database's name must be percent-encoded";
+
     /// <summary>Returns the kind of database for a URL's scheme, or null.</summary>
     public static DatabaseKind? GetKind(string scheme) => scheme.ToLowerInvariant() switch
     {
@@ -16,60 +24,129 @@ internal static class DatabaseUrl
         _ => null,
     };
 
-    /// <summary>Returns the connection string for a URL of the given kind, and any other text unchanged.</summary>
-    /// <exception cref="UriFormatException">The URL is malformed.</exception>
-    public static string ToConnectionString(string text, DatabaseKind kind)
+    /// <summary>Fills a driver's empty settings from a URL of the given kind, or from a connection string.</summary>
+    /// <exception cref="UriFormatException">The URL is unusable. The message follows the name of a setting.</exception>
+    public static void Apply(string text, DatabaseKind kind, DbConnectionStringBuilder settings)
     {
-        if (text.Split("://", 2) is not [var scheme, _] || GetKind(scheme) != kind) return text;
-
-        // An unencoded '#' or '/' in a password would turn the password's beginning into the port.
-        var url = new Uri(text);
-        if (url.Fragment.Length > 0 || url.AbsolutePath.Contains('@', StringComparison.Ordinal))
+        if (text.Split("://", 2) is not [var scheme, var rest] || GetKind(scheme) != kind)
         {
-            throw new UriFormatException("A special character is not percent-encoded.");
+            settings.ConnectionString = text;
+            return;
         }
 
-        var settings = new DbConnectionStringBuilder();
-        string[] user = url.UserInfo.Split(':', 2);
-        Set("Host", url.DnsSafeHost);
-        Set("Port", url.Port > 0 ? $"{url.Port}" : "");
-        Set("Database", url.AbsolutePath.TrimStart('/'));
-        Set("Username", user[0]);
-        Set("Password", user.ElementAtOrDefault(1) ?? "");
-        foreach (string parameter in url.Query.TrimStart('?').Split('&', StringSplitOptions.RemoveEmptyEntries))
-        {
-            string[] pair = parameter.Split('=', 2);
-            string name = GetDriverName(pair[0]);
-            string value = pair.ElementAtOrDefault(1) ?? "";
-            Set(name, name is "SslMode" ? GetSslMode(value) : value);
-        }
+        Match url = Grammar().Match(rest);
+        if (!url.Success) throw new UriFormatException($"has a malformed URL; {EncodingAdvice}");
 
-        return settings.ConnectionString;
-
-        void Set(string name, string value)
+        OrderedDictionary<string, string> parameters = ReadParameters(url);
+        CombineHostsAndPorts(parameters, kind);
+        foreach ((string name, string value) in parameters)
         {
-            if (value.Length > 0) settings[name] = Uri.UnescapeDataString(value);
+            if (DatabaseParameters.Translate(kind, name, value) is not var (setting, settingValue)) continue;
+            try
+            {
+                settings[setting] = settingValue;
+            }
+            catch (Exception exception) when (exception is ArgumentException or FormatException or OverflowException)
+            {
+                throw Refuse(name, url.Groups["query"].Value);
+            }
         }
     }
 
-    // Other parameters differ only by their underscores, such as application_name. The driver refuses unknown ones.
-    private static string GetDriverName(string parameter) => parameter.ToLowerInvariant() switch
+    /// <summary>Returns the decoded parts and parameters that are not empty. The last of a name wins.</summary>
+    private static OrderedDictionary<string, string> ReadParameters(Match url)
     {
-        "host" => "Host",
-        "user" => "Username",
-        "dbname" => "Database",
-        "sslmode" or "ssl-mode" => "SslMode",
-        "sslrootcert" => "Root Certificate",
-        "sslcert" => "SSL Certificate",
-        "sslkey" => "SSL Key",
-        "connect_timeout" => "Timeout",
-        "target_session_attrs" => "Target Session Attributes",
-        _ => parameter.Replace('_', ' '),
-    };
+        var parameters = new OrderedDictionary<string, string>(StringComparer.OrdinalIgnoreCase);
+        Set("host", string.Join(',', url.Groups["host"].Captures.Select(host => NormalizeHost(host.Value))));
+        Set("port", string.Join(',', url.Groups["port"].Captures));
+        foreach (string name in (string[])["dbname", "user", "password"]) Set(name, url.Groups[name].Value);
+        string query = url.Groups["query"].Value;
+        foreach (string parameter in query.Split('&', StringSplitOptions.RemoveEmptyEntries))
+        {
+            if (parameter.Split('=', 2) is not [var name, var value]) throw Refuse(parameter, query);
+            Set(Uri.UnescapeDataString(name), value);
+        }
 
-    private static string GetSslMode(string mode) => string.Concat(mode.Split('-', '_')).ToLowerInvariant() switch
+        return parameters;
+
+        void Set(string name, string value)
+        {
+            if (value.Length > 0) parameters[name] = Uri.UnescapeDataString(value);
+        }
+    }
+
+    // All spellings of a host give the origin one identity. An encoded host is the case-sensitive path of a socket.
+    private static string NormalizeHost(string host) =>
+        !host.Contains('%') && Uri.TryCreate($"db://{host}", UriKind.Absolute, out Uri? url)
+            ? url.DnsSafeHost
+            : host.Trim('[', ']');
+
+    // A URL has a list of ports. The drivers have one port, and Npgsql also accepts a port after each host.
+    private static void CombineHostsAndPorts(OrderedDictionary<string, string> parameters, DatabaseKind kind)
     {
-        "verifyidentity" => "verifyfull",
-        string name => name,
-    };
+        if (!parameters.ContainsKey("host") && parameters.Remove("hostaddr", out string? address))
+        {
+            parameters["host"] = address;
+        }
+
+        string[] hosts = parameters.GetValueOrDefault("host", "").Split(',');
+        if (kind is DatabaseKind.Postgres && hosts.Contains("") && !parameters.ContainsKey("server"))
+        {
+            throw new UriFormatException("has a URL without a host; for a socket, add the parameter host=DIRECTORY");
+        }
+
+        parameters.Remove("port", out string? list);
+        string[] ports = (list ?? "").Split(',');
+        if (ports.Distinct().Count() == 1)
+        {
+            if (ports[0].Length > 0) parameters["port"] = ports[0];
+            return;
+        }
+
+        if (kind is not DatabaseKind.Postgres || ports.Length != hosts.Length) throw Refuse("port", query: "");
+        parameters["host"] = string.Join(',', hosts.Zip(ports, (host, port) => port is "" ? host : Join(host, port)));
+
+        // The driver finds no port after the path of a socket that has colons.
+        static string Join(string host, string port)
+        {
+            if (Uri.CheckHostName(host) is UriHostNameType.IPv6) return $"[{host}]:{port}";
+            return host.Contains(':') ? throw Refuse("port", query: "") : $"{host}:{port}";
+        }
+    }
+
+    // An unknown name can be the end of a password that has an unencoded '&', '/' or '?'.
+    private static UriFormatException Refuse(string name, string query)
+    {
+        bool mayHavePassword = PasswordInQuery().IsMatch(query);
+        return new(mayHavePassword && !LibpqName().IsMatch(name)
+            ? $"has a URL with a parameter that is not supported, and may be a part of the password; {EncodingAdvice}"
+            : $"has a URL whose parameter '{SecretRedactor.RedactName(name)}' is not supported, or not with its value");
+    }
+
+    [GeneratedRegex(
+        """
+        ^(?: (?!(?:\[[^\]]*\]|[^:@/?]*)(?::\d*)?\?[\w-]+=)          # unless the @ is in the query, as in host?user=a@b
+             (?<user>[^:@/]*) (?::(?<password>[^@/]*))? @ )?
+        (?<host>\[[^\]@/]+\]|[^\[:@/?,\#]*) (?::(?<port>\d*)|(?<port>))
+        (?:, (?<host>\[[^\]@/]+\]|[^\[:@/?,\#]*) (?::(?<port>\d*)|(?<port>)) )*
+        (?:(?>/+) (?<dbname>[^@?]*))?                               # with an @, it would be the end of a password
+        (?:\? (?<query>.*))? \z
+        """,
+        RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture,
+        1000)]
+    private static partial Regex Grammar();
+
+    [GeneratedRegex("@|(?:password|pwd)=", RegexOptions.IgnoreCase, 1000)]
+    private static partial Regex PasswordInQuery();
+
+    /// <summary>Matches the parameters of libpq that can be refused.</summary>
+    [GeneratedRegex(
+        """
+        ^(?: service | hostaddr | port | replication | require(?:peer|ssl) | gss(?:encmode|lib|delegation)
+           | ssl(?:mode|crl|crldir|certmode|sni|keylogfile) | (?:ssl_)?m(?:in|ax)_protocol_version | connect_timeout
+           | scram_(?:client|server)_key | oauth_(?:issuer|scope|client_id|client_secret) )\z
+        """,
+        RegexOptions.IgnorePatternWhitespace,
+        1000)]
+    private static partial Regex LibpqName();
 }

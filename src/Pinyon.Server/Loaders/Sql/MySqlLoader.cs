@@ -1,4 +1,6 @@
 using System.Data.Common;
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 using MySqlConnector;
 using Pinyon.Values;
 
@@ -23,17 +25,21 @@ internal sealed class MySqlLoader : SqlLoader
     public MySqlLoader(SqlLoaderOptions source, OriginLog log)
         : base(source, log)
     {
-        var builder = new MySqlDataSourceBuilder(source.Connection);
+        var builder = new MySqlDataSourceBuilder();
         MySqlConnectionStringBuilder settings = builder.ConnectionStringBuilder;
+        DatabaseUrl.Apply(source.Connection, source.Kind, settings);
         settings.Pooling = true;
         settings.MinimumPoolSize = 0;
         settings.MaximumPoolSize = (uint)source.MaxConnections;
-        settings.ConnectionTimeout = ConnectTimeoutSeconds;
+        if (settings.ShouldSerialize("Connection Timeout")) ConnectTimeoutSeconds = (int)settings.ConnectionTimeout;
+        settings.ConnectionTimeout = (uint)ConnectTimeoutSeconds;
         settings.DefaultCommandTimeout = (uint)source.CommandTimeoutSeconds;
         settings.ConnectionIdleTimeout = IdleTimeoutSeconds;
         settings.ConnectionReset = false;
         settings.IgnorePrepare = false;
         settings.GuidFormat = MySqlGuidFormat.None;
+        Files = [settings.SslCa, settings.SslCert, settings.SslKey, settings.CertificateFile];
+        if (settings.SslCa.Length > 0) RequireNamedAuthority(builder);
         Location = $"{settings.Server}:{settings.Port}/{settings.Database}";
         _pool = builder.UseConnectionOpenedCallback(ConfigureSessionAsync).Build();
     }
@@ -101,6 +107,34 @@ internal sealed class MySqlLoader : SqlLoader
         // The table behind a SELECT * has changed, so the next load asks for the columns again.
         _columns = null;
         return TooManyColumns;
+    }
+
+    // The driver ignores a CA in the modes that verify nothing. In the others it also trusts the CAs of the system, so
+    // that any public certificate passes VerifyCA. It uses a callback instead only without a CA, in the mode Required.
+    private static void RequireNamedAuthority(MySqlDataSourceBuilder builder)
+    {
+        MySqlConnectionStringBuilder settings = builder.ConnectionStringBuilder;
+        string file = settings.SslCa;
+        bool checksName = settings.SslMode is MySqlSslMode.VerifyFull;
+        bool checksRevocation = checksName && !settings.SkipCertificateRevocationCheck;
+        settings.SslCa = "";
+        settings.SslMode = MySqlSslMode.Required;
+        settings.SkipCertificateRevocationCheck = false;
+        builder.UseRemoteCertificateValidationCallback((_, certificate, chain, errors) =>
+        {
+            if (certificate is not X509Certificate2 server || chain is null) return false;
+            if (checksName && errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch)) return false;
+
+            X509ChainPolicy policy = chain.ChainPolicy;
+            policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+            policy.CustomTrustStore.ImportFromPemFile(file);
+            policy.RevocationMode = checksRevocation ? X509RevocationMode.Online : X509RevocationMode.NoCheck;
+
+            // Few private CAs publish revocations.
+            policy.VerificationFlags = X509VerificationFlags.IgnoreEndRevocationUnknown
+                | X509VerificationFlags.IgnoreCertificateAuthorityRevocationUnknown;
+            return chain.Build(server);
+        });
     }
 
     // A server's defaults could leave a transaction open after a query. Its snapshot would hide all later changes, and

@@ -19,11 +19,13 @@ internal sealed class PostgresLoader : SqlLoader
     public PostgresLoader(SqlLoaderOptions source, OriginLog log)
         : base(source, log)
     {
-        var builder = new NpgsqlSlimDataSourceBuilder(source.Connection);
+        var builder = new NpgsqlSlimDataSourceBuilder();
         NpgsqlConnectionStringBuilder settings = builder.ConnectionStringBuilder;
+        DatabaseUrl.Apply(source.Connection, source.Kind, settings);
         settings.Pooling = true;
         settings.MinPoolSize = 0;
         settings.MaxPoolSize = source.MaxConnections;
+        if (settings.ShouldSerialize("Timeout")) ConnectTimeoutSeconds = settings.Timeout;
         settings.Timeout = ConnectTimeoutSeconds;
         settings.CommandTimeout = source.CommandTimeoutSeconds;
         settings.ConnectionIdleLifetime = IdleTimeoutSeconds;
@@ -36,9 +38,16 @@ internal sealed class PostgresLoader : SqlLoader
             settings.GssEncryptionMode = GssEncryptionMode.Disable;
         }
 
+        RequireNamedAuthority(settings);
+        Files = [settings.RootCertificate, settings.SslCertificate, settings.SslKey, settings.Passfile];
+
         // The default database has the user's name, and the options can set a search path too.
         string? database = settings.Database ?? settings.Username;
         Location = $"{settings.Host}:{settings.Port}/{database}/{settings.SearchPath}/{settings.Options}";
+
+        // The driver checks the role of a server only if it has a list of hosts.
+        bool needsRole = settings.TargetSessionAttributes is not (null or "any");
+        if (needsRole && settings.Host?.Contains(',') is false) settings.Host += $",{settings.Host}";
         _pool = builder.EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
     }
 
@@ -84,6 +93,8 @@ internal sealed class PostgresLoader : SqlLoader
 
     protected override string? DescribeRefusal(Exception exception) => (exception as PostgresException)?.SqlState switch
     {
+        null when exception.Message.StartsWith("SSL connection requested", StringComparison.Ordinal) =>
+            "it offers no TLS, which sslmode or sslrootcert requires",
         null => null,
         ['2', '8', ..] => WrongCredentials,
         PostgresErrorCodes.InvalidCatalogName => "the server has no database of that name",
@@ -102,4 +113,19 @@ internal sealed class PostgresLoader : SqlLoader
         PostgresException error => QueryFailed(error.MessageText),
         _ => null,
     };
+
+    // The driver ignores a CA in the modes that verify nothing. As in libpq, "system" stands for the CAs of the system,
+    // which prove nothing without the host's name.
+    private static void RequireNamedAuthority(NpgsqlConnectionStringBuilder settings)
+    {
+        if (settings.RootCertificate is "system")
+        {
+            settings.RootCertificate = null;
+            settings.SslMode = SslMode.VerifyFull;
+        }
+        else if (settings is { RootCertificate.Length: > 0, SslMode: not SslMode.VerifyFull })
+        {
+            settings.SslMode = SslMode.VerifyCA;
+        }
+    }
 }

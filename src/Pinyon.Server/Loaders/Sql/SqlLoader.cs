@@ -25,9 +25,6 @@ internal abstract class SqlLoader(SqlLoaderOptions source, OriginLog log) : IOri
     // connection. This also rejects statements other than SELECT. The key is always passed in parameters.
     protected const int MaxRows = 2;
 
-    /// <summary>Shorter than the default load timeout, so that the error can name the connection.</summary>
-    protected const int ConnectTimeoutSeconds = 5;
-
     /// <summary>After a burst of loads, idle connections close, because a database allows only a few.</summary>
     protected const int IdleTimeoutSeconds = 60;
 
@@ -39,6 +36,12 @@ internal abstract class SqlLoader(SqlLoaderOptions source, OriginLog log) : IOri
     public string Name => $"{source.Kind}";
 
     public string Identity => $"{source.Kind} {Location} {source.Query.Identity}";
+
+    /// <summary>The files that the connection uses, such as a client's key. Unset ones are null or empty.</summary>
+    public string?[] Files { get; protected init; } = [];
+
+    /// <summary>The default is shorter than that of a load, so that the error can name the connection.</summary>
+    protected int ConnectTimeoutSeconds { get; init; } = 5;
 
     protected static LoadResult TooManyColumns { get; } = LoadResult.Failed(
         "The query must return one column, and optionally a second one named tags; join several values with a JSON "

@@ -17,8 +17,8 @@ internal sealed class SqlLoaderOptions(
 
     public DatabaseKind Kind => kind;
 
-    /// <summary>The connection string or, for SQLite, the path of the database file.</summary>
-    public string Connection => DatabaseUrl.ToConnectionString(connection, kind);
+    /// <summary>The connection string or URL or, for SQLite, the path of the database file.</summary>
+    public string Connection => connection;
 
     public SqlQuery Query => query;
 
@@ -57,9 +57,9 @@ internal sealed class SqlLoaderOptions(
             options.CreateLoader(new OriginLog("", NullLogger.Instance)).Dispose();
             return null;
         }
-        catch (DllNotFoundException missing)
+        catch (Exception exception) when (exception is DllNotFoundException or UriFormatException)
         {
-            return missing.Message;
+            return exception.Message;
         }
         catch (Exception)
         {

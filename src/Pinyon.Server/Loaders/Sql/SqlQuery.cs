@@ -30,7 +30,7 @@ internal sealed partial class SqlQuery
     public bool HasSingleUse => _uses.Length == 1;
 
     /// <summary>Differs between queries that may return different rows for a key.</summary>
-    public string Identity => $"{_keys.Text} {Subquery}";
+    public string Identity => $"{_keys.Identity} {Subquery}";
 
     /// <summary>Checks that the parameters of a query are parts of the key, and removes a trailing semicolon.</summary>
     public static Parsed<SqlQuery> Parse(string text, KeyTemplate keys)

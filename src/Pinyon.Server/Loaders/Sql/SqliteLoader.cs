@@ -42,6 +42,7 @@ internal sealed class SqliteLoader : SqlLoader
         }
 
         Location = Path.GetFullPath(source.Connection);
+        Files = [Location, $"{Location}-wal", $"{Location}-journal"];
         _connection = new SqliteConnectionStringBuilder
         {
             DataSource = Location,

@@ -151,7 +151,7 @@ internal sealed class DataEndpoints(
         },
         new("Invalidate", "POST", Group + "/invalidate", Write, GroupHandler.InvalidateAsync)
         {
-            Summary = "Removes the entries with a tag, or those whose keys start with a prefix.",
+            Summary = "Removes the entries with any of the tags, or those whose keys start with a prefix.",
             Parameters = [Tag, Prefix],
             Responses = [new(204, "Every member that is up has removed the entries.")],
             ServesClientGroups = true,

@@ -61,7 +61,8 @@ internal static class DataParameters
     public static readonly RestParameter Match =
         new("match", typeof(string), "Selects the keys that match this glob pattern, such as user:*:name.");
 
-    public static readonly RestParameter Tag = new("tag", typeof(string), "Selects the entries that have this tag.");
+    public static readonly RestParameter Tag =
+        new("tag", typeof(string[]), "Selects the entries that have this tag. Repeat it for up to 1,000 tags.");
 
     public static readonly RestParameter IfMatch =
         RestParameter.Header(HeaderNames.IfMatch, "Requires an entry with one of these entity tags, or any for *.");

@@ -45,9 +45,9 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
 
     public static async Task InvalidateAsync(RestRequest request)
     {
-        string? tag = request.Query.GetString(DataParameters.Tag);
+        string[]? tags = request.Query.GetStrings(DataParameters.Tag);
         string? prefix = request.Query.GetString(DataParameters.Prefix);
-        await request.ServedGroup.InvalidateAsync(tag, prefix, request.Aborted);
+        await request.ServedGroup.InvalidateAsync(tags, prefix, request.Aborted);
         request.Context.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
