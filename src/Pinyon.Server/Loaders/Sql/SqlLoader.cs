@@ -31,6 +31,9 @@ internal abstract class SqlLoader(SqlLoaderOptions source, OriginLog log) : IOri
     /// <summary>The result of <see cref="DescribeRefusal"/> for credentials that the database rejects.</summary>
     protected const string WrongCredentials = "it refuses the user or the password";
 
+    /// <summary>Shorter than the default load timeout, so that the error can name the connection.</summary>
+    private const int DefaultConnectTimeoutSeconds = 5;
+
     private const int MaxErrorMessageLength = 300;
 
     public string Name => $"{source.Kind}";
@@ -40,8 +43,7 @@ internal abstract class SqlLoader(SqlLoaderOptions source, OriginLog log) : IOri
     /// <summary>The files that the connection uses, such as a client's key. Unset ones are null or empty.</summary>
     public string?[] Files { get; protected init; } = [];
 
-    /// <summary>The default is shorter than that of a load, so that the error can name the connection.</summary>
-    protected int ConnectTimeoutSeconds { get; init; } = 5;
+    protected int ConnectTimeoutSeconds { get; init; } = DefaultConnectTimeoutSeconds;
 
     protected static LoadResult TooManyColumns { get; } = LoadResult.Failed(
         "The query must return one column, and optionally a second one named tags; join several values with a JSON "
