@@ -9,8 +9,9 @@ usage() {
     cat <<'TEXT'
 Usage: tests/setup.sh [integration | all | release | fuzz]
 
-  integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, MySQL, SQLite, nginx
-               and clients (the default); PostgreSQL 18 and MySQL need micromamba
+  integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, MySQL, SQLite, nginx,
+               Apache and clients (the default); PostgreSQL 18 and MySQL need
+               micromamba
   all          these, and Chromium, a C compiler, promtool, grpcurl, the Aspire
                CLI, the test suite of Redis and frameworks that use Redis; needs
                micromamba and Node.js 26
@@ -170,7 +171,7 @@ install_emulators() {
 }
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
-    sqlite3 postgresql pgbouncer mariadb-server-core mariadb-client-core nginx)
+    sqlite3 postgresql pgbouncer mariadb-server-core mariadb-client-core nginx apache2-bin)
 slow_packages=(chromium gcc libc6-dev zlib1g-dev iptables)
 case ${1-integration} in
     integration)

@@ -16,6 +16,10 @@ namespace Pinyon.Server;
 /// The whole configuration is validated as at startup, and an invalid one changes nothing. The files that it names are
 /// then watched too, because the mistake may be there, such as a token that does not exist yet. All work happens in the
 /// timer of one <see cref="FileReloader{T}"/>, whose calls do not overlap.
+/// <para>
+/// The same timer reloads the secrets of the origins. A changed secret may be meant for a changed origin, so it is used
+/// only while the configuration's files are those that are in effect, and still name the origin.
+/// </para>
 /// </remarks>
 internal sealed partial class ConfigurationReloader(
     ServerOptions running,
@@ -35,6 +39,8 @@ internal sealed partial class ConfigurationReloader(
     private volatile string? _pendingRestart;
     private volatile string? _problem;
     private byte[][] _settledFingerprints = [];
+    private string[] _appliedFingerprints = [];
+    private IReadOnlyList<ConfiguredGroup> _appliedGroups = running.Groups;
     private bool _isRequested;
     private bool _haveFilesChanged;
 
@@ -85,6 +91,10 @@ internal sealed partial class ConfigurationReloader(
     private bool AreFilesSettled() =>
         running.Files.Zip(_settledFingerprints).All(file => ReadFile(file.First).AsSpan().SequenceEqual(file.Second));
 
+    private string[] GetFingerprints() => [.. running.Files.Select(GetFingerprint)];
+
+    private bool AreFilesApplied() => GetFingerprints().SequenceEqual(_appliedFingerprints);
+
     private void Poll()
     {
         try
@@ -93,6 +103,10 @@ internal sealed partial class ConfigurationReloader(
             bool mayBeFixed = _problem is not null && _namedPaths.Any(each => GetFingerprint(each.Key) != each.Value);
             if (isRequested || ((_haveFilesChanged || mayBeFixed) && AreFilesSettled())) Reload(isRequested);
             groups.ReturnSurplusDescriptors();
+            foreach (ConfiguredGroup group in _appliedGroups.Where(group => group.HasOrigin))
+            {
+                groups.ReloadSecrets(group.Options.Name, AreFilesApplied);
+            }
 
             // A replaced connection file can name another database.
             foreach (GroupOptions group in _declared.Values.Where(groups.UpdateOriginVersion))
@@ -111,8 +125,17 @@ internal sealed partial class ConfigurationReloader(
     private void Reload(bool isRequested)
     {
         _namedPaths.Clear();
+        string[] fingerprints = GetFingerprints();
         ConfigurationResult result = ServerOptionsReader.ReadAgain(
             running.Input with { OnPathNamed = path => _namedPaths.TryAdd(path, GetFingerprint(path)) });
+
+        // A change during the read can have combined an old origin with a new secret, so the next poll reads again.
+        if (!fingerprints.SequenceEqual(GetFingerprints()))
+        {
+            if (isRequested) Request();
+            _haveFilesChanged = true;
+            return;
+        }
 
         // This read may have seen a change that the poll has not accepted yet, and whose undoing the poll would miss.
         _haveFilesChanged = !AreFilesSettled();
@@ -138,6 +161,8 @@ internal sealed partial class ConfigurationReloader(
         List<string> applied = [];
         List<string> pending = [.. FindOtherChanges(next)];
         foreach (GroupOptions group in next.Node.Groups) Apply(next, group.Clone(), applied, pending);
+        _appliedFingerprints = fingerprints;
+        _appliedGroups = next.Groups;
 
         bool isNews = applied.Count > 0 || isRequested || _problem is not null;
         _problem = null;
@@ -179,7 +204,8 @@ internal sealed partial class ConfigurationReloader(
 
     private void Report(string errors, bool isRequested)
     {
-        string problem = $"The changed configuration cannot be used, so the previous one stays in effect. {errors}";
+        string problem = "The changed configuration cannot be used, so the previous one stays in effect, with the "
+            + $"previous secrets of its origins. {errors}";
         if (isRequested || problem != _problem) LogInvalid(logger, problem);
         _problem = problem;
     }

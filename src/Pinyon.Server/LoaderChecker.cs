@@ -68,19 +68,10 @@ internal sealed partial class LoaderChecker(
                     $"No response within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
                 _ => result.Message,
             },
-            setting.Directory is null && result.Status is LoadStatus.Found ? DescribeCaching(result) : null);
+            result.Tags is [TagList.Any]
+                ? "The value is not cached, because its tags are malformed, too long or too many."
+                : groups.FindQuirks(group.Name)?.Note);
     }
-
-    /// <summary>Says why a value from a web server or a database would not be served from the cache.</summary>
-    private static string? DescribeCaching(LoadResult result) => result switch
-    {
-        { IsPrivate: true } => "The value is not cached, because the origin sends private, no-store or Vary: *.",
-        { Tags: [TagList.Any] } => "The value is not cached, because its tags are malformed, too long or too many.",
-        { IsCacheable: false } or { TimeToLive.Ticks: 0, StaleWhileRevalidate: null } =>
-            "Every read will go to the origin, because a header such as max-age=0 or no-cache makes the value expire "
-            + "at once. Set override-cache-headers=on to use the group's lifetime instead.",
-        _ => null,
-    };
 
     private static async Task<LoadResult> LoadAsync(
         GroupOptions group, string key, TimeProvider time, CancellationToken cancellationToken)

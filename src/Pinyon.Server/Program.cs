@@ -32,7 +32,8 @@ if (configuration.Options is not { } options)
     return PrintStartupErrors(configuration.Errors);
 }
 
-HttpClient.DefaultProxy = new LoopbackBypassProxy(HttpClient.DefaultProxy);
+string? noProxy = Environment.GetEnvironmentVariable("no_proxy") ?? Environment.GetEnvironmentVariable("NO_PROXY");
+HttpClient.DefaultProxy = BypassingProxy.Create(HttpClient.DefaultProxy, noProxy);
 if (options.IsCheckOnly)
 {
     return await LoaderChecker.RunCheckCommandAsync(options, Console.Out, TimeProvider.System);

@@ -10,6 +10,7 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
     private const int RangeNotSatisfiable = 416;
 
     private readonly Lock _lock = new();
+    private readonly List<byte[]> _cachedKeys = [];
 
     public WarmSummary Summary { get; private set; } = new();
 
@@ -42,11 +43,22 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
         pacer.RecordSuccess();
     }
 
+    /// <summary>Counts the cached keys that have been evicted or have expired since. Loads none of them.</summary>
+    public Task VerifyAsync(ParallelOptions options) => Parallel.ForEachAsync(_cachedKeys, options, VerifyKeyAsync);
+
+    private async ValueTask VerifyKeyAsync(byte[] key, CancellationToken cancellationToken)
+    {
+        if (await IsServedWithoutLoadAsync(CreateRead(key), cancellationToken)) return;
+        Count(sum => sum with { Cached = sum.Cached - 1, Dropped = sum.Dropped + 1 });
+    }
+
+    // A HEAD request would load the key too, but its error would have no body that names the cause.
+    private NodeRequest CreateRead(byte[] key) => new(HttpMethod.Get, ApiPath.Key(group, key)) { Range = "bytes=0-0" };
+
     /// <summary>Returns the failure, or null after it has counted another outcome.</summary>
     private async Task<Failure?> TryReadAsync(byte[] key, CancellationToken cancellationToken)
     {
-        // A HEAD request would load the key too, but its error would have no body that names the cause.
-        var request = new NodeRequest(HttpMethod.Get, ApiPath.Key(group, key)) { Range = "bytes=0-0" };
+        NodeRequest request = CreateRead(key);
         try
         {
             using NodeResponse response = await client.SendAsync(request, cancellationToken);
@@ -54,14 +66,13 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
             if (response.IsStale) return new Failure("The origin fails, so the cached value stays expired.", false);
 
             bool isCached = !response.MayBeUncached || await IsServedWithoutLoadAsync(request, cancellationToken);
-            Count(sum => isCached
-                ? sum with { Cached = sum.Cached + 1 }
-                : sum with { Uncacheable = sum.Uncacheable + 1 });
+            if (isCached) CountCached(key);
+            else Count(sum => sum with { Uncacheable = sum.Uncacheable + 1 });
         }
         catch (NodeException exception) when (exception.Status is RangeNotSatisfiable)
         {
             // The value is empty.
-            Count(sum => sum with { Cached = sum.Cached + 1 });
+            CountCached(key);
         }
         catch (NodeException exception) when (exception.Code is "key_not_found")
         {
@@ -88,10 +99,16 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
             await response.CopyToAsync(static _ => { });
             return true;
         }
-        catch (NodeException exception) when (exception.Code is "key_not_found")
+        catch (NodeException exception) when (exception is { Code: "key_not_found" } or { Status: RangeNotSatisfiable })
         {
-            return false;
+            return exception.Status is RangeNotSatisfiable;
         }
+    }
+
+    private void CountCached(byte[] key)
+    {
+        lock (_lock) _cachedKeys.Add(key);
+        Count(sum => sum with { Cached = sum.Cached + 1 });
     }
 
     private void Count(Func<WarmSummary, WarmSummary> update)

@@ -1,7 +1,9 @@
 using System.CommandLine;
 using Pinyon.Cli.Client;
+using Pinyon.Cli.Doctor.Checks;
 using Pinyon.Cli.Keys;
 using Pinyon.Cli.Output;
+using Pinyon.Reports;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Warm;
@@ -58,8 +60,16 @@ internal sealed class WarmCommand : CliCommand
             if (warmer.Summary.Total > 0 || keys.Count == 0) Report(context, warmer.Summary, keys.Count);
         }
 
+        if (warmer.Summary.Uncacheable > 0)
+        {
+            string advice = await FindAdviceAsync(context, cancellationToken)
+                ?? "Set the group's override-cache-headers to on if it sends max-age=0 or no-cache, and to private or "
+                + "no-store if it sends that.";
+            context.Terminal.Warn("The origin does not allow caching some values.", advice);
+        }
+
         bool isNothingFound = warmer.Summary.NotFound == keys.Count;
-        bool isComplete = warmer.Summary is { Failed: 0, Uncacheable: 0 } && !isNothingFound;
+        bool isComplete = warmer.Summary is { Failed: 0, Uncacheable: 0, Dropped: 0 } && !isNothingFound;
         return isComplete ? ExitCode.Success : ExitCode.ProblemsFound;
 
         ProgressState GetProgress() => new(
@@ -69,6 +79,7 @@ internal sealed class WarmCommand : CliCommand
         async Task<WarmSummary> WarmAllAsync()
         {
             await Parallel.ForEachAsync(keys, parallel, warmer.WarmAsync);
+            await warmer.VerifyAsync(parallel);
             return warmer.Summary;
         }
     }
@@ -100,6 +111,24 @@ internal sealed class WarmCommand : CliCommand
             "Select another group with --group or PINYON_GROUP. To store the entries of a dump, use 'pinyon load'.");
     }
 
+    /// <summary>Returns the members' report of the header that prevents caching, if the token may read one.</summary>
+    private static async Task<string?> FindAdviceAsync(CommandContext context, CancellationToken cancellationToken)
+    {
+        try
+        {
+            ClusterInfo cluster =
+                await context.Client.GetAsync("/v1/members", ClusterJsonContext.Default.ClusterInfo, cancellationToken);
+            return cluster.GetReports().SelectMany(node => node.Problems)
+                .Where(problem => problem.Code is HealthProblem.UncachedOrigin)
+                .Select(problem => problem.Message)
+                .FirstOrDefault(message => message.Contains($"'{context.Group}'", StringComparison.Ordinal));
+        }
+        catch (NodeException)
+        {
+            return null;
+        }
+    }
+
     private static void Report(CommandContext context, WarmSummary summary, int keys)
     {
         Terminal terminal = context.Terminal;
@@ -114,11 +143,11 @@ internal sealed class WarmCommand : CliCommand
             + $"{summary.Uncacheable:N0} not cacheable, {summary.Failed:N0} failed.");
         if (summary.FirstNotFound is { } missing) terminal.Warn($"The first key that was not found is '{missing}'.");
         if (summary.FirstFailure is { } failure) terminal.Warn($"The first key that failed is {failure}");
-        if (summary.Uncacheable > 0)
+        if (summary.Dropped > 0)
         {
             terminal.Warn(
-                "The origin does not allow caching some values.",
-                "If it sends max-age=0 or no-cache, set the group's override-cache-headers.");
+                $"{FormatKeys(summary.Dropped)} did not stay in the cache until the end.",
+                "Add memory or members, raise the group's limits or lifetime, or warm fewer keys.");
         }
     }
 

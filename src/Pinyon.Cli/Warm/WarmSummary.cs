@@ -8,6 +8,9 @@ internal sealed record WarmSummary
     /// <summary>The keys that were loaded and stored, or were already in the cache.</summary>
     public int Cached { get; init; }
 
+    /// <summary>The keys that were loaded, but were no longer in the cache at the end.</summary>
+    public int Dropped { get; init; }
+
     public int NotFound { get; init; }
 
     /// <summary>The keys whose values the origin does not allow to be served from the cache.</summary>
@@ -21,5 +24,5 @@ internal sealed record WarmSummary
     public string? FirstFailure { get; init; }
 
     [JsonIgnore]
-    public int Total => Cached + NotFound + Uncacheable + Failed;
+    public int Total => Cached + Dropped + NotFound + Uncacheable + Failed;
 }

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Server.Api;
 
@@ -15,9 +16,10 @@ internal static partial class LoadFailureCauses
 
     [GeneratedRegex(
         "^(?:The origin responded with [0-9]{3}[A-Za-z -]{0,40}"
+        + $"(?:\\. (?:{OriginErrors.RateLimit}|{OriginErrors.NotFoundHint}))?"
         + "|(?:The origin's response|The query's value) has more than [0-9]+ bytes \\(max-value-size\\)"
         + "|The file has [0-9]+ bytes, more than the [0-9]+ allowed"
-        + "|The origin's response (?:ended early|cannot be decompressed)"
+        + "|The origin's response (?:ended early|cannot be decompressed|stays encoded \\(content-encoding\\))"
         + "|The origin redirected|The request to the origin failed|TLS with the origin failed"
         + "|The database cannot be opened|The query failed|The query returned more than one row)",
         RegexOptions.None,

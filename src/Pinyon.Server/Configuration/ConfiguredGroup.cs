@@ -38,6 +38,7 @@ internal sealed class ConfiguredGroup
     private static readonly string[] ConnectionKeys = ["Connection", "ConnectionFile", "ConnectionEnv"];
 
     private readonly ConfiguredHeader[] _headers;
+    private readonly ResponseRules _rules;
     private readonly Action<string>? _onPathNamed;
     private KeyTemplate _keys = KeyTemplate.WholeKey;
     private SqlQuery? _query;
@@ -62,7 +63,7 @@ internal sealed class ConfiguredGroup
         bool isOriginValid = hasValidKeys && (reader.TryRead("From", ReadOrigin, out _) || !HasOrigin);
         _headers = ConfiguredHeader.ReadAll(reader, input);
         reader.Bind(nameof(CaFile), name => Secret.FromFile(name, input, FindAuthorityError), file => CaFile = file);
-        reader.Bind(nameof(OverrideCacheHeaders), Switch, isOn => OverrideCacheHeaders = isOn);
+        _rules = ResponseRuleReader.Read(reader, Origin);
         reader.Bind("Query", text => SqlQuery.Parse(text, _keys), query => _query = query);
         reader.Bind("Connection", text => Secret.FromText(text, FindConnectionError), SetConnection);
         reader.Bind("ConnectionFile", name => Secret.FromFile(name, input, FindConnectionError), SetConnection);
@@ -103,9 +104,6 @@ internal sealed class ConfiguredGroup
     /// <summary>The key that is loaded to test the origin.</summary>
     public string CheckKey { get; }
 
-    /// <summary>The value of <see cref="HttpLoaderOptions.OverridesCacheHeaders"/>, or null if it is not set.</summary>
-    public bool? OverrideCacheHeaders { get; private set; }
-
     /// <summary>The CAs that are trusted for an HTTPS origin, or null for those of the system.</summary>
     public Secret? CaFile { get; private set; }
 
@@ -125,7 +123,9 @@ internal sealed class ConfiguredGroup
     public int OpenFilesPerLoad => this switch
     {
         { Database: not null } => SqlLoaderOptions.FileDescriptorsPerLoad,
-        { Origin: null, Directory: null } => 0,
+        { Origin: { } origin } => // Each host has its own pool of connections.
+            _rules.RedirectTargets.Select(RedirectPolicy.GetServer).Union([origin.Server]).Count(),
+        { Directory: null } => 0,
         _ => 1,
     };
 
@@ -154,7 +154,7 @@ internal sealed class ConfiguredGroup
     {
         Headers = Array.ConvertAll(_headers, header => header.Resolve()),
         Authorities = CaFile is null ? null : ReadAuthorities(CaFile.Text),
-        OverridesCacheHeaders = OverrideCacheHeaders is true,
+        Rules = _rules,
     };
 
     private static X509Certificate2Collection ReadAuthorities(string pem)
@@ -268,7 +268,11 @@ internal sealed class ConfiguredGroup
         RejectUnless(Database is not null, "Query", "a database");
         RejectUnless(Database is not null || Origin is not null, "KeyTemplate", "a web server or a database");
         RejectUnless(Origin is not null, "Headers", "a web server");
-        RejectUnless(Origin is not null || OverrideCacheHeaders is not true, "OverrideCacheHeaders", "a web server");
+        foreach (string key in ResponseRuleReader.GetUsedKeys(_rules))
+        {
+            RejectUnless(Origin is not null, key, "a web server");
+        }
+
         RejectUnless(Origin is { UsesTls: true }, nameof(CaFile), "an https:// URL");
 
         void RejectUnless(bool isUsed, string key, string origin)

@@ -16,8 +16,13 @@ internal static class GroupOptionTable
             + "value may contain `{file:PATH}`, which is reloaded when it changes, or `{env:NAME}`."),
         ("CaFile", null, "A PEM file with the CAs that are trusted for an `https://` origin, instead of the system's. "
             + "It is reloaded when it changes."),
-        ("OverrideCacheHeaders", "off", "Whether the group's lifetimes win over a web origin's caching headers, such "
-            + "as `max-age=0`. `private` and `no-store` always apply."),
+        ("OverrideCacheHeaders", "off", "Which caching headers the group's lifetimes override: `on` for lifetimes, "
+            + "`private` for that directive too, or `no-store` for all."),
+        ("CdnMaxAge", "off", "Whether `max-age` in `CDN-Cache-Control` or `Surrogate-Control` gives the lifetime."),
+        ("NotFoundStatuses", null, "Further 4xx statuses that mean a missing key, separated by spaces."),
+        ("RedirectTargets", null, "URLs or folders below which redirects are followed, separated by spaces."),
+        ("ContentEncoding", null, "Requests uncompressed bodies, and says whether to `keep` or `decode` one that is "
+            + "still encoded."),
         ("Query", null, "For a database origin: a `SELECT` of at most one row, with `@key` for the key. Its columns "
             + "are the value and, optionally, `tags`."),
         ("Connection", null, "The connection string or URL of the origin's database server. Not allowed in the list "

@@ -1,5 +1,3 @@
-using Pinyon.Peering.Identity;
-using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Configuration;
@@ -7,16 +5,15 @@ namespace Pinyon.Server.Configuration;
 /// <summary>Runs the loads of one group, and replaces its loader when a setting or a secret's file changes.</summary>
 /// <remarks>
 /// A new loader has new connections, so no connection outlives the password or the CA with which it was opened. The old
-/// loader is disposed when its last load has ended.
+/// loader is disposed when its last load has ended. The calls that replace the loader must not overlap.
 /// </remarks>
 internal sealed class GroupOrigin : IDisposable
 {
-    private readonly OrderedLock _lock = new();
     private readonly ILogger _logger;
     private readonly OriginLog _log;
     private readonly OriginDescriptorBudget _descriptors;
     private readonly TimeProvider _time;
-    private volatile FileReloader<IOriginLoader>? _files;
+    private volatile SecretWatcher? _secrets;
     private volatile SharedLoader? _current;
 
     /// <inheritdoc cref="Configure"/>
@@ -35,42 +32,30 @@ internal sealed class GroupOrigin : IDisposable
     /// <summary>The current loader, for its description. Use <see cref="LoadAsync"/> to load a key.</summary>
     public IOriginLoader Loader => Current.Loader;
 
-    /// <inheritdoc cref="FileReloader{T}.Problem"/>
-    public string? FileProblem => _files?.Problem;
+    /// <inheritdoc cref="SecretWatcher.Problem"/>
+    public string? FileProblem => _secrets?.Problem;
 
     private SharedLoader Current => _current!;
 
     /// <summary>Creates the loader for a group's settings. The loader does not connect until its first load.</summary>
-    /// <exception cref="InvalidDataException">A file has become unusable since the configuration was read.</exception>
+    /// <remarks>The secrets keep the texts that were read together with the settings.</remarks>
     public void Configure(ConfiguredGroup group)
     {
-        Secret[] secrets = [.. group.Secrets.Where(secret => secret.File is not null)];
-        string[] paths = [.. secrets.Select(secret => secret.File!)];
-        FileReloader<IOriginLoader>? previous = _files;
-        bool isFirstRead = true;
-        if (paths.Length == 0) Read([]);
-        _files = paths.Length == 0 ? null : new(paths, SmallFile.Load, Read, _logger, _time);
-        previous?.Dispose();
+        ReplaceLoader(group);
+        _secrets = new SecretWatcher(group.Secrets, _logger);
+    }
 
-        IOriginLoader Read(byte[][] files)
-        {
-            foreach ((Secret secret, byte[] content) in secrets.Zip(files)) secret.Update(content);
-            var next = new SharedLoader(group, group.CreateLoader(_log, _time), _descriptors);
-
-            // The last poll of the previous settings' files must not bring those settings back.
-            Replace(next, () => isFirstRead || group == Group);
-            isFirstRead = false;
-            return next.Loader;
-        }
+    /// <summary>Replaces the loader if a secret's file has changed. Call it every second.</summary>
+    /// <inheritdoc cref="SecretWatcher.Poll" path="/param"/>
+    public void ReloadSecrets(Func<bool> mayUpdate)
+    {
+        if (_secrets!.Poll(mayUpdate)) ReplaceLoader(Group);
     }
 
     /// <summary>Closes the connections if other origins need their descriptors. Call it every second.</summary>
     public void ReturnSurplusDescriptors()
     {
-        SharedLoader surplus = Current;
-        if (!surplus.Descriptors.CheckSurplus()) return;
-        var next = new SharedLoader(surplus.Group, surplus.Group.CreateLoader(_log, _time), _descriptors);
-        Replace(next, () => _current == surplus);
+        if (Current.Descriptors.CheckSurplus()) ReplaceLoader(Group);
     }
 
     /// <inheritdoc cref="CacheLoader"/>
@@ -96,25 +81,13 @@ internal sealed class GroupOrigin : IDisposable
         }
     }
 
-    public void Dispose()
-    {
-        _files?.Dispose();
-        Loader.Dispose();
-    }
+    public void Dispose() => Loader.Dispose();
 
-    private void Replace(SharedLoader next, Func<bool> isNewest)
+    private void ReplaceLoader(ConfiguredGroup group)
     {
-        SharedLoader? unused = next;
-        using (_lock.Enter())
-        {
-            if (isNewest())
-            {
-                unused = _current;
-                _current = next;
-            }
-        }
-
-        unused?.Release();
+        SharedLoader? previous = _current;
+        _current = new SharedLoader(group, group.CreateLoader(_log, _time), _descriptors);
+        previous?.Release();
     }
 
     /// <summary>Counts the running loads of a loader, plus one while it is the current loader.</summary>

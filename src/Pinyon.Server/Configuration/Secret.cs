@@ -7,7 +7,7 @@ namespace Pinyon.Server.Configuration;
 /// A text with which an origin is reached, such as a token, a connection string or the certificate of a CA. It comes
 /// from a file, an environment variable or the configuration. No error message quotes it.
 /// </summary>
-/// <remarks><see cref="GroupOrigin"/> watches the file, and calls <see cref="Update"/>.</remarks>
+/// <remarks>A <see cref="SecretWatcher"/> watches the file, and sets <see cref="Text"/>.</remarks>
 internal sealed class Secret
 {
     /// <summary>Returns the end of a sentence that says why a text cannot be used, or null.</summary>
@@ -21,7 +21,7 @@ internal sealed class Secret
     }
 
     /// <summary>The latest usable text, without surrounding white space.</summary>
-    public string Text { get; private set; }
+    public string Text { get; set; }
 
     /// <summary>The full path of the file, or null if the text cannot change.</summary>
     public string? File { get; }
@@ -47,13 +47,11 @@ internal sealed class Secret
         return Create(text, file: null, $"names '{SecretRedactor.Redact(name)}', which ", findError);
     }
 
-    /// <summary>Replaces the text with the new content of the file.</summary>
-    /// <exception cref="InvalidDataException">The content cannot be used.</exception>
-    public void Update(byte[] content)
-    {
-        Parsed<Secret> next = Create(Decode(Parsed<byte[]>.Valid(content)), File, "the file ", _findError);
-        Text = next.IsValid ? next.Value.Text : throw new InvalidDataException(next.Errors[0]);
-    }
+    /// <summary>Returns the current content of <see cref="File"/>.</summary>
+    public Parsed<string> ReadFile() => Decode(SmallFile.Read(File!));
+
+    /// <summary>Returns the secret for a result of <see cref="ReadFile"/>, or an error that names the file.</summary>
+    public Parsed<Secret> Validate(Parsed<string> content) => Create(content, File, $"{File} ", _findError);
 
     // The comments around PEM data may have any encoding.
     private static Parsed<string> Decode(Parsed<byte[]> content) =>

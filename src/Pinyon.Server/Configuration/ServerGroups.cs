@@ -36,8 +36,8 @@ internal sealed class ServerGroups : IDisposable
     /// <summary>The options of every group with which the node starts, with their loaders.</summary>
     public IReadOnlyList<GroupOptions> All { get; }
 
-    /// <summary>Unusable credential files, headers that prevent caching, and a lack of file descriptors.</summary>
-    public IEnumerable<HealthProblem> Problems => _origins.Values.SelectMany(FindProblems)
+    /// <summary>Unusable credential files, the quirks of web origins, and a lack of file descriptors.</summary>
+    public IEnumerable<HealthProblem> Problems => _origins.SelectMany(each => FindProblems(each.Key, each.Value))
         .Concat(_descriptors.WasShortWithin(TimeSpan.FromMinutes(1)) ? [DescriptorShortage] : []);
 
     /// <summary>Creates or changes the origin of a group, if it has one. Calls must not overlap.</summary>
@@ -81,6 +81,12 @@ internal sealed class ServerGroups : IDisposable
         return isChanged;
     }
 
+    /// <summary>Returns what is known about a group's web origin, or null if the group has none.</summary>
+    public QuirkDetector? FindQuirks(string group) => (_origins.GetValueOrDefault(group)?.Loader as HttpLoader)?.Quirks;
+
+    /// <inheritdoc cref="GroupOrigin.ReloadSecrets"/>
+    public void ReloadSecrets(string group, Func<bool> mayUpdate) => _origins[group].ReloadSecrets(mayUpdate);
+
     /// <inheritdoc cref="GroupOrigin.ReturnSurplusDescriptors"/>
     public void ReturnSurplusDescriptors()
     {
@@ -92,20 +98,9 @@ internal sealed class ServerGroups : IDisposable
         foreach (GroupOrigin origin in _origins.Values) origin.Dispose();
     }
 
-    private static IEnumerable<HealthProblem> FindProblems(GroupOrigin origin)
+    private IEnumerable<HealthProblem> FindProblems(string group, GroupOrigin origin)
     {
-        ConfiguredGroup group = origin.Group;
-        if (origin.FileProblem is { } file) yield return new HealthProblem(HealthProblem.UnusableFile, file);
-
-        // An origin may forbid caching on purpose. That is a problem only if the group was given a lifetime.
-        bool expectsCaching = group.OverrideCacheHeaders is null
-            && group.Options is not { TimeToLive: null, RefreshAfter: null };
-        if (expectsCaching && origin.Loader is HttpLoader { AreValuesExpiredOnArrival: true })
-        {
-            yield return new HealthProblem(
-                HealthProblem.UncachedOrigin,
-                $"Every read of the group '{group.Options.Name}' goes to its origin despite the group's lifetime, "
-                + "because headers such as max-age=0 or no-cache make the values expire at once.");
-        }
+        IEnumerable<HealthProblem> quirks = FindQuirks(group)?.FindProblems() ?? [];
+        return origin.FileProblem is { } file ? quirks.Prepend(new(HealthProblem.UnusableFile, file)) : quirks;
     }
 }

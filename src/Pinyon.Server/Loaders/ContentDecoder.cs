@@ -21,7 +21,7 @@ internal static class ContentDecoder
     {
         Stream body = await content.ReadAsStreamAsync(cancellationToken);
         string encoding = string.Join(',', content.Headers.ContentEncoding).ToLowerInvariant();
-        if (encoding is "" or "identity") return body;
+        if (encoding is "") return body;
 
         // Look at the first byte without consuming it.
         var reader = PipeReader.Create(body);
@@ -37,7 +37,8 @@ internal static class ContentDecoder
             "zstd" => new ZstandardStream(reader.AsStream(), ZstandardOptions, leaveOpen: false),
             "deflate" when hasZLibHeader => new ZLibStream(reader.AsStream(), CompressionMode.Decompress),
             "deflate" => new DeflateStream(reader.AsStream(), CompressionMode.Decompress),
-            _ => throw new InvalidDataException($"Its Content-Encoding must be one of {AcceptedEncodings}."),
+            _ => throw new InvalidDataException(
+                $"Its Content-Encoding must be one of {AcceptedEncodings}, unless you set content-encoding=keep."),
         };
     }
 }

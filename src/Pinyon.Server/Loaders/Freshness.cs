@@ -1,17 +1,20 @@
 namespace Pinyon.Server.Loaders;
 
 /// <summary>How the headers of one or more HTTP responses allow a loaded value to be cached.</summary>
-/// <param name="IsPrivate">Whether the value may be neither cached nor shared between callers.</param>
+/// <param name="RequiredOverride">The level of override without which the value is private, or Off.</param>
 /// <param name="Lifetime">
 /// The remaining freshness lifetime, which is negative if it ended before the response arrived. Null uses the group's.
 /// </param>
 /// <param name="StaleIfError">The stale-if-error period. Null uses the group's.</param>
 /// <param name="StaleWhileRevalidate">How long the expired value may be served while it is reloaded.</param>
 internal sealed record Freshness(
-    bool IsPrivate, TimeSpan? Lifetime, TimeSpan? StaleIfError, TimeSpan StaleWhileRevalidate = default)
+    CacheOverride RequiredOverride, TimeSpan? Lifetime, TimeSpan? StaleIfError, TimeSpan StaleWhileRevalidate = default)
 {
     /// <summary>The freshness of a response without caching headers.</summary>
-    public static Freshness Unspecified { get; } = new(IsPrivate: false, Lifetime: null, StaleIfError: null);
+    public static Freshness Unspecified { get; } = new(CacheOverride.Off, Lifetime: null, StaleIfError: null);
+
+    /// <summary>Whether the value may be neither cached nor shared between callers.</summary>
+    public bool IsPrivate => RequiredOverride is not CacheOverride.Off;
 
     /// <summary>Whether the value has expired on arrival, so that the next read waits for the origin again.</summary>
     public bool IsUnusableOnArrival => !IsPrivate && Lifetime + StaleWhileRevalidate <= TimeSpan.Zero;
@@ -21,7 +24,7 @@ internal sealed record Freshness(
     /// <param name="groupLifetime">The time that a null <see cref="Lifetime"/> stands for, or null for forever.</param>
     /// <param name="groupStaleIfError">The time that a null <see cref="StaleIfError"/> stands for.</param>
     public Freshness Restrict(Freshness other, TimeSpan? groupLifetime, TimeSpan groupStaleIfError) => new(
-        IsPrivate || other.IsPrivate,
+        RequiredOverride > other.RequiredOverride ? RequiredOverride : other.RequiredOverride,
         GetShorter(Lifetime, other.Lifetime, groupLifetime ?? TimeSpan.MaxValue),
         GetShorter(StaleIfError, other.StaleIfError, groupStaleIfError),
         StaleWhileRevalidate < other.StaleWhileRevalidate ? StaleWhileRevalidate : other.StaleWhileRevalidate);

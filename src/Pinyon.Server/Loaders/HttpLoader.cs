@@ -1,8 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
-using Microsoft.AspNetCore.WebUtilities;
-using Pinyon.Server.Rest.Contracts;
 using Pinyon.Values;
 
 namespace Pinyon.Server.Loaders;
@@ -14,16 +12,11 @@ internal sealed class HttpLoader : IOriginLoader
 {
     // The origin's status code determines the result of a load:
     //
-    //   200, 204        the body is the value, cached with its content type and tags for its freshness lifetime
+    //   200, 203, 204   the body is the value, cached with its content type and tags for its freshness lifetime
     //   304             the cached value gets a new freshness lifetime; if the response describes another value, the
     //                   request is repeated without conditions
-    //   404, 410        not found, cached for the response's freshness lifetime
-    //   a redirect      followed only if it stays at the scheme, host and port of the URL template
-    //   other 4xx       the load fails, and the cached value is removed, except after 408 and 429, and after 401 if
-    //                   the request had credentials, which may just be in the middle of their renewal
-    //   anything else   the load fails, and the error message contains the status
-    //
-    // An error that a proxy marks as its own says nothing about the key, so the load just fails, whatever the status.
+    //   a redirect      followed if RedirectPolicy allows it, and otherwise an outage
+    //   anything else   "not found" or a failure, as StatusRule decides
     //
     // After redirects, the strictest response decides how the value is cached. A response without caching headers
     // stands for the group's options, unless it is a permanent redirect, which restricts nothing.
@@ -33,16 +26,15 @@ internal sealed class HttpLoader : IOriginLoader
     // This loader never blocks, so it continues on the thread that receives the response. Each await that returned to
     // the group's loader threads would wake one of them.
     private const int MaxRedirects = 5;
-    private const int MaxHeaderKilobytes = 32;
+
+    /// <summary>The limit on a response's headers. The most tags that can be stored take 94 KB.</summary>
+    private const int MaxHeaderKilobytes = 128;
 
     /// <summary>
     /// The factor by which the buffer for a body of unknown length grows. It is high, so that loads which wait for a
     /// larger buffer hold little memory meanwhile.
     /// </summary>
     private const int GrowthFactor = 8;
-
-    /// <summary>The number of consecutive values that must be expired on arrival before that is reported.</summary>
-    private const int MinExpiredInARow = 2;
 
     private static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
@@ -53,8 +45,11 @@ internal sealed class HttpLoader : IOriginLoader
     private readonly GroupOptions _group;
     private readonly OriginLog _log;
     private readonly RetryPauseTable _pauses;
+    private readonly RedirectPolicy _redirects;
+    private readonly EncodingRule _encoding;
+    private readonly IWebProxy _proxy;
+    private readonly string _requestHash;
     private readonly TimeProvider _time;
-    private int _expiredInARow;
 
     /// <summary>Creates a loader with its own pool of HTTP connections.</summary>
     /// <param name="options">The origin, and how to reach it.</param>
@@ -69,16 +64,24 @@ internal sealed class HttpLoader : IOriginLoader
         _log = log;
         _time = time;
         _pauses = new RetryPauseTable(time);
+        _redirects = new RedirectPolicy(_origin, options.Rules.RedirectTargets, options.HasCredentials);
+        _encoding = new EncodingRule(options.Rules.Encoding);
+        _proxy = options.AllowsProxy
+            ? HttpClient.DefaultProxy
+            : new BypassingProxy(HttpClient.DefaultProxy, _origin.IsSameOrigin);
+        _requestHash = HttpValidator.HashRequest(options.Headers);
+        Quirks = new QuirkDetector(options.Rules, group, time);
         var handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
+            ConnectCallback = (context, token) => AddressRacer.ConnectAsync(context.DnsEndPoint, time, token),
             ConnectTimeout = ConnectTimeout,
             MaxConnectionsPerServer = group.MaxConcurrentLoads,
             MaxResponseHeadersLength = MaxHeaderKilobytes,
             // Reconnect periodically, so that DNS changes of the origin take effect.
             PooledConnectionLifetime = ConnectionLifetime,
+            Proxy = _proxy,
             UseCookies = false,
-            UseProxy = options.AllowsProxy,
         };
         if (options.Authorities is { } authorities)
         {
@@ -93,25 +96,18 @@ internal sealed class HttpLoader : IOriginLoader
         // Turn off the HttpClient's own timeout. The cache group's load timeout already cancels a slow request through
         // its cancellation token.
         _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
-        _client.DefaultRequestHeaders.UserAgent.ParseAdd("pinyon");
-        _client.DefaultRequestHeaders.AcceptEncoding.ParseAdd(ContentDecoder.AcceptedEncodings);
-        foreach (OriginHeader header in options.Headers)
-        {
-            _client.DefaultRequestHeaders.Remove(header.Name);
-            _client.DefaultRequestHeaders.TryAddWithoutValidation(header.Name, header.Value);
-        }
     }
 
     public string Name => _origin.Server;
 
     public string Identity => string.Join('\n', _options.Headers
         .Select(header => header.Identity)
+        .Append(_options.Rules.Encoding is { } handling ? $"content-encoding={handling}" : null)
         .OfType<string>()
         .Order(StringComparer.Ordinal)
         .Prepend(_origin.Identity));
 
-    /// <summary>Whether the origin's headers have made the latest values expire on arrival.</summary>
-    public bool AreValuesExpiredOnArrival => Volatile.Read(ref _expiredInARow) >= MinExpiredInARow;
+    public QuirkDetector Quirks { get; }
 
     public void Dispose() => _client.Dispose();
 
@@ -124,33 +120,34 @@ internal sealed class HttpLoader : IOriginLoader
         }
 
         if (_pauses.Find(key) is { } failure) return failure;
+        var route = new Route(address) { Validator = HttpValidator.Parse(context.Validator, _requestHash) };
         try
         {
-            return await FetchAsync(key, address, context.Validator, cancellationToken).ConfigureAwait(false);
+            return await FetchAsync(key, route, cancellationToken).ConfigureAwait(false);
         }
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
             || exception.InnerException is SocketException { SocketErrorCode: SocketError.TryAgain })
         {
-            return RequestFailed(address, "its host name does not resolve.");
+            return RequestFailed(route, "its host name does not resolve.");
         }
         catch (HttpRequestException exception)
             when (exception.HttpRequestError is HttpRequestError.InvalidResponse or HttpRequestError.ProxyTunnelError)
         {
             // Omit the exception's message. It quotes the response or the proxy's URL, which can contain credentials.
-            return RequestFailed(address, $"{exception.HttpRequestError}.");
+            return RequestFailed(route, $"{exception.HttpRequestError}.");
         }
         catch (HttpRequestException exception)
             when (exception.HttpRequestError is HttpRequestError.SecureConnectionError)
         {
-            return Unreachable(DescribeTlsError(exception));
+            return StatusRule.Unreachable(DescribeTlsError(exception));
         }
         catch (HttpRequestException exception)
         {
-            return RequestFailed(address, exception.Message);
+            return RequestFailed(route, exception.Message);
         }
         catch (OperationCanceledException exception) when (exception.InnerException is TimeoutException)
         {
-            return RequestFailed(address, $"no connection within {Quantity.FormatDuration(ConnectTimeout)}.");
+            return RequestFailed(route, $"no connection within {Quantity.FormatDuration(ConnectTimeout)}.");
         }
         catch (InvalidDataException exception)
         {
@@ -162,137 +159,115 @@ internal sealed class HttpLoader : IOriginLoader
         }
     }
 
-    /// <summary>Requests a URL, and follows redirects within the origin.</summary>
-    private async Task<LoadResult> FetchAsync(
-        CacheKey key, Uri address, string? validator, CancellationToken cancellationToken)
+    /// <summary>Requests a URL, and follows the redirects that the group allows.</summary>
+    private async Task<LoadResult> FetchAsync(CacheKey key, Route route, CancellationToken cancellationToken)
     {
         long requestTimestamp = _time.GetTimestamp();
         List<Freshness> hops = [];
         List<string> tags = [];
         for (int redirects = 0; redirects <= MaxRedirects; redirects++)
         {
-            using HttpResponseMessage response =
-                await SendAsync(address, validator, cancellationToken).ConfigureAwait(false);
+            using HttpResponseMessage response = await SendAsync(route, cancellationToken).ConfigureAwait(false);
             DateTimeOffset received = _time.GetUtcNow();
             TimeSpan delay = _time.GetElapsedTime(requestTimestamp);
+            Freshness hop = FreshnessCalculator.Calculate(response, received, delay, _options.Rules);
             tags.AddRange(OriginTags.FromHeaders(response.Headers));
-            if (GetRedirectTarget(address, response) is not { } target)
+            if (RedirectPolicy.GetTarget(route.Address, response) is not { } target)
             {
-                LoadResult result = await ReadResultAsync(response, validator, cancellationToken);
-                if (result.IsFailure) return _pauses.Record(key, response, result);
+                LoadResult result = await ReadResultAsync(response, route, cancellationToken);
+                _pauses.Record(key, response, result);
+                if (result.IsFailure) return result;
                 if (result.Status is LoadStatus.NotFound && _origin.FindPartWithEncodedSlash(key) is { } part)
                 {
                     _log.WarnOnceAboutSlash(part);
                 }
 
                 // A validator belongs to one URL, and the next load may be redirected to another one.
-                string? confirmed = result.Status is LoadStatus.NotModified ? validator : null;
-                string? next = redirects == 0 ? HttpValidator.Create(response, received, confirmed) : null;
-                hops.Add(FreshnessCalculator.Calculate(response, received, delay));
-                return OriginTags.Apply(ApplyStrictest(hops, result with { Validator = next }), tags, _log);
+                HttpValidator? confirmed = result.Status is LoadStatus.NotModified ? route.Validator : null;
+                string? next = redirects > 0 ? null : HttpValidator.Create(response, received, _requestHash, confirmed);
+                Freshness freshness = FindStrictest([.. hops, hop], result);
+                result = freshness.ApplyTo(result with { Validator = next });
+                Quirks.Record(response, route.Validator, freshness, result);
+                return OriginTags.Apply(result, tags, _log);
             }
 
-            if (!_origin.IsSameOrigin(target))
-            {
-                // Name only the target's host, because the rest of a URL can contain credentials.
-                return LoadResult.Failed(
-                    $"The origin redirected to {target.Scheme}://{target.Authority}. Redirects to another scheme, host "
-                    + "or port are not followed; configure the final URL as the group's origin.");
-            }
-
-            Freshness hop = FreshnessCalculator.Calculate(response, received, delay);
-            bool isPermanent = response.StatusCode is HttpStatusCode.Moved or HttpStatusCode.PermanentRedirect;
-            if (!isPermanent || hop != Freshness.Unspecified) hops.Add(hop);
-            address = target;
-            validator = null;
+            if (_redirects.FindRefusal(target, response.StatusCode, route.HasLeftOrigin) is { } refusal) return refusal;
+            if (!RedirectPolicy.IsPermanent(response.StatusCode) || hop != Freshness.Unspecified) hops.Add(hop);
+            route.Address = target;
+            route.Validator = null;
+            route.HasLeftOrigin |= !_origin.IsSameOrigin(target);
         }
 
         return LoadResult.Failed($"The origin redirected more than {MaxRedirects} times.");
     }
 
-    /// <summary>Sends a request. A 304 response that it returns confirms <paramref name="validator"/>.</summary>
-    private async Task<HttpResponseMessage> SendAsync(
-        Uri address, string? validator, CancellationToken cancellationToken)
+    /// <summary>
+    /// Sends a request. Repeats it without conditions if a 304 response describes another value, and without
+    /// compression if the encoding is ambiguous. A 304 response that confirms the validator gets its stored headers.
+    /// </summary>
+    private async Task<HttpResponseMessage> SendAsync(Route route, CancellationToken cancellationToken)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, address);
-        HttpValidator.AddConditions(request, validator);
+        string encodings = _encoding.AcceptedEncodings;
+        using HttpRequestMessage request = CreateRequest(route, encodings);
         HttpResponseMessage response = await _client
             .SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken).ConfigureAwait(false);
-        if (validator is null || response.StatusCode is not HttpStatusCode.NotModified) return response;
-        if (HttpValidator.IsConfirmedBy(response, validator)) return response;
-
-        response.Dispose();
-        response = await SendAsync(address, validator: null, cancellationToken);
-        if (response.StatusCode is not HttpStatusCode.NotModified) return response;
-
-        response.Dispose();
-        throw new HttpRequestException("it responded with 304 Not Modified to a request without conditions.");
-    }
-
-    private LoadResult ApplyStrictest(List<Freshness> hops, LoadResult result)
-    {
-        bool isMissing = result.Status is LoadStatus.NotFound;
-        TimeSpan? lifetime = isMissing ? _group.NotFoundTimeToLive : _group.LoadedTimeToLive;
-        Freshness freshness = hops.Aggregate((first, second) => first.Restrict(second, lifetime, _group.StaleIfError));
-        if (_options.OverridesCacheHeaders) freshness = Freshness.Unspecified with { IsPrivate = freshness.IsPrivate };
-        if (!isMissing)
+        if (response.StatusCode is HttpStatusCode.NotModified && route.Validator is { } validator)
         {
-            // Concurrent loads may lose an increment, which only delays the report.
-            int count = Math.Min(Volatile.Read(ref _expiredInARow) + 1, MinExpiredInARow);
-            Volatile.Write(ref _expiredInARow, freshness.IsUnusableOnArrival ? count : 0);
+            if (validator.IsConfirmedBy(response))
+            {
+                validator.AddStoredHeaders(response);
+                return response;
+            }
+
+            route.Validator = null;
+        }
+        else
+        {
+            if (encodings is EncodingRule.Identity || !_encoding.IsAmbiguous(response)) return response;
+            _encoding.AskForIdentity();
         }
 
-        return freshness.ApplyTo(result);
+        response.Dispose();
+        return await SendAsync(route, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Returns the absolute URL to which a response redirects, or null if it is no valid redirect.</summary>
-    private static Uri? GetRedirectTarget(Uri address, HttpResponseMessage response)
+    private HttpRequestMessage CreateRequest(Route route, string encodings)
     {
-        bool isRedirect = (int)response.StatusCode is 300 or 301 or 302 or 303 or 307 or 308;
-        if (!isRedirect || response.Headers.Location is not { } location) return null;
+        var request = new HttpRequestMessage(HttpMethod.Get, route.Address);
+        foreach (OriginHeader header in route.HasLeftOrigin ? [] : _options.Headers)
+        {
+            request.Headers.TryAddWithoutValidation(header.Name, header.Value);
+        }
 
-        // Parse the address again, because a relative URL cannot be resolved against one that is not canonicalized.
-        return Uri.TryCreate(new Uri(address.OriginalString), location, out Uri? target) ? target : null;
+        if (!request.Headers.NonValidated.Contains("User-Agent")) request.Headers.Add("User-Agent", "pinyon");
+        request.Headers.TryAddWithoutValidation("Accept-Encoding", encodings);
+        route.Validator?.AddConditions(request);
+        return request;
+    }
+
+    private Freshness FindStrictest(Freshness[] hops, LoadResult result)
+    {
+        TimeSpan? lifetime = result.Status is LoadStatus.NotFound ? _group.NotFoundTimeToLive : _group.LoadedTimeToLive;
+        return hops.Aggregate((first, second) => first.Restrict(second, lifetime, _group.StaleIfError));
     }
 
     private async Task<LoadResult> ReadResultAsync(
-        HttpResponseMessage response, string? validator, CancellationToken cancellationToken)
+        HttpResponseMessage response, Route route, CancellationToken cancellationToken)
     {
-        if (response.StatusCode is HttpStatusCode.NotModified && validator is not null)
+        switch ((int)response.StatusCode)
         {
-            HttpValidator.AddStoredHeaders(response, validator);
-            return LoadResult.NotModified;
+            case 200 or 203:
+                if (_encoding.IsAmbiguous(response)) return EncodingRule.StaysEncoded;
+                _encoding.Apply(response.Content.Headers);
+                return await ReadBodyAsync(response, cancellationToken);
+            case 204:
+                return LoadResult.Found(ReadOnlyMemory<byte>.Empty);
+            case 304 when route.Validator is not null:
+                return LoadResult.NotModified;
+            default:
+                return StatusRule.Classify(response, _options);
         }
-
-        int status = (int)response.StatusCode;
-        return status switch
-        {
-            200 => await ReadBodyAsync(response, cancellationToken),
-            204 => LoadResult.Found(ReadOnlyMemory<byte>.Empty),
-            _ when IsProxyError(response) => Unreachable(
-                $"A proxy responded with {status} instead of the origin. "
-                + "To reach the origin directly, add its host to no_proxy."),
-            404 or 410 => LoadResult.NotFound,
-            401 when _options.HasCredentials =>
-                Denied(LoadResult.Failed($"{Describe(status)} Check the group's credentials.")),
-            401 or 403 => Denied(LoadResult.Refused(Describe(status))),
-            >= 400 and < 500 and not (408 or 429) => LoadResult.Refused(Describe(status)),
-            _ => LoadResult.Failed(Describe(status)),
-        };
     }
-
-    // RFC 9209 defines the parameter "error" of Proxy-Status. Squid has its own header instead.
-    private static bool IsProxyError(HttpResponseMessage response)
-    {
-        if (response.Headers.Contains("X-Squid-Error")) return true;
-        if (!response.Headers.TryGetValues("Proxy-Status", out IEnumerable<string>? values)) return false;
-        return values
-            .SelectMany(value => value.Split(';', StringSplitOptions.TrimEntries))
-            .Any(parameter => parameter.StartsWith("error=", StringComparison.Ordinal));
-    }
-
-    // Uses the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
-    private static string Describe(int status) => OriginErrors.Describe(status, ReasonPhrases.GetReasonPhrase(status));
 
     // The outer exception only refers to its inner one, which names the check that the certificate has failed.
     private static string DescribeTlsError(HttpRequestException exception)
@@ -340,22 +315,29 @@ internal sealed class HttpLoader : IOriginLoader
         };
     }
 
-    private LoadResult RequestFailed(Uri address, string reason)
+    private LoadResult RequestFailed(Route route, string reason)
     {
-        bool isDirect = !_options.AllowsProxy || HttpClient.DefaultProxy.IsBypassed(address);
-        Uri? proxy = isDirect ? null : HttpClient.DefaultProxy.GetProxy(address);
-        if (proxy is null) return Unreachable($"The request to the origin failed: {reason}");
+        string cause = reason.TrimEnd('.');
+        if (route.HasLeftOrigin) cause += $", after a redirect to {RedirectPolicy.GetServer(route.Address)}";
+        Uri? proxy = _proxy.IsBypassed(route.Address) ? null : _proxy.GetProxy(route.Address);
+        if (proxy is null) return StatusRule.Unreachable($"The request to the origin failed: {cause}.");
 
         // Name only the proxy's host and port, because its URL can contain credentials.
-        return Unreachable($"The request to the proxy {proxy.Authority} failed: {reason.TrimEnd('.')}. "
+        return StatusRule.Unreachable($"The request to the proxy {proxy.Authority} failed: {cause}. "
             + "To reach the origin directly, add its host to no_proxy.");
     }
 
-    private static LoadResult Unreachable(string message) =>
-        LoadResult.Failed(message) with { Fault = OriginFault.Unreachable };
-
-    private static LoadResult Denied(LoadResult failure) => failure with { Fault = OriginFault.Denied };
-
     private LoadResult TooLarge() =>
         LoadResult.Failed($"The origin's response has more than {_options.MaxBytes} bytes (max-value-size).");
+
+    /// <summary>The next request of one load, which changes with each redirect.</summary>
+    private sealed class Route(Uri address)
+    {
+        public Uri Address { get; set; } = address;
+
+        public HttpValidator? Validator { get; set; }
+
+        /// <summary>Whether a redirect has led to another host. No later request has the group's headers.</summary>
+        public bool HasLeftOrigin { get; set; }
+    }
 }

@@ -7,18 +7,17 @@ namespace Pinyon.Server.Loaders;
 /// <param name="MaxBytes">The maximum size of a response body in bytes, after decompression.</param>
 internal sealed record HttpLoaderOptions(OriginUrlTemplate Url, long MaxBytes)
 {
-    /// <summary>The headers of every request.</summary>
+    /// <summary>The headers of every request to the origin. Another host gets none of them.</summary>
     public IReadOnlyList<OriginHeader> Headers { get; init; } = [];
 
     /// <summary>The CAs that are trusted instead of the system's, or null.</summary>
     public X509Certificate2Collection? Authorities { get; init; }
 
-    /// <summary>Whether the group's lifetimes replace those of the responses, unless a response is private.</summary>
-    public bool OverridesCacheHeaders { get; init; }
+    public ResponseRules Rules { get; init; } = new();
 
     public bool HasCredentials => Headers.Any(header => header.IsCredential);
 
-    /// <summary>Whether requests may go through a proxy, which could read credentials that are not encrypted.</summary>
+    /// <summary>Whether the origin may be reached through a proxy, which could read unencrypted credentials.</summary>
     public bool AllowsProxy => Url.UsesTls || !HasCredentials;
 }
 

@@ -52,6 +52,9 @@ internal sealed partial class OriginUrlTemplate
     /// <summary>The scheme, host and port. Unlike the path and the query, they cannot contain credentials.</summary>
     public string Server => $"{_server.Scheme}://{_server.Authority}";
 
+    /// <inheritdoc cref="_folder"/>
+    public string Folder => _folder;
+
     public bool UsesTls => _server.Scheme is "https";
 
     /// <summary>Differs between templates that map a key to different URLs.</summary>
@@ -137,7 +140,7 @@ internal sealed partial class OriginUrlTemplate
     // Reads the path as the most lenient web servers do. Many decode %2F before they resolve "..", and each proxy can
     // decode the path again. Some treat a backslash as a slash, or ignore the rest of a segment after ';'. Returns -1
     // if the path is encoded too often to tell.
-    private static int CountDotSegments(string target)
+    internal static int CountDotSegments(string target)
     {
         string path = target.Split('?')[0];
         for (int depth = 0; depth <= MaxEncodingDepth; depth++)

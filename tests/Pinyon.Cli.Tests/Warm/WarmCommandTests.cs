@@ -45,6 +45,37 @@ public sealed class WarmCommandTests(WarmCommandTests.Deployment web) : IClassFi
     }
 
     [Fact]
+    public async Task Keys_that_were_evicted_meanwhile_do_not_count_as_cached_and_are_not_loaded_again()
+    {
+        string[] keys = [.. Enumerable.Range(0, 60).Select(i => $"many{i}")];
+        _cli.Input = Encoding.UTF8.GetBytes(string.Join('\n', keys));
+
+        CliResult result = await _cli.RunAsync("warm", "--group", "small", "--json");
+
+        result.ExitCode.ShouldBe(ExitCode.ProblemsFound, result.Error);
+        string listed = (await _cli.RunAsync("scan", "--group", "small")).ShouldSucceed();
+        int remaining = listed.Split('\n', StringSplitOptions.RemoveEmptyEntries).Length;
+        JsonNode summary = JsonNode.Parse(result.Output)!;
+        ((int)summary["cached"]!, (int)summary["dropped"]!).ShouldBe((remaining, 60 - remaining));
+        keys.ShouldAllBe(key => web.Requests[key] == 1);
+    }
+
+    [Fact]
+    public async Task Warm_doctor_and_analyze_name_the_level_for_a_group_that_stores_nothing()
+    {
+        _cli.Input = "private\nprivate\nprivate"u8.ToArray();
+        _cli.Variables["PINYON_GROUP"] = "rails";
+
+        foreach (string command in (string[])["warm", "doctor", "analyze"])
+        {
+            CliResult result = await _cli.RunAsync(command, "--json");
+
+            result.ExitCode.ShouldBe(ExitCode.ProblemsFound, command);
+            (result.Output + result.Error).ShouldContain("override-cache-headers=private", Case.Sensitive, command);
+        }
+    }
+
+    [Fact]
     [Trait("Tier", "integration")]
     public async Task A_key_that_the_origin_is_too_busy_for_is_repeated()
     {
@@ -139,7 +170,9 @@ public sealed class WarmCommandTests(WarmCommandTests.Deployment web) : IClassFi
             _origin = builder.Build();
             _origin.Run(RespondAsync);
             await _origin.StartAsync(Cancellation);
-            Server = await TestServer.StartAsync("--groups", $"web={_origin.Urls.Single()}/{{key}};ttl=1h");
+            string url = $"{_origin.Urls.Single()}/{{key}}";
+            Server = await TestServer.StartAsync(
+                "--groups", $"web={url};ttl=1h,small={url};max-entries=20,rails={url}");
         }
 
         public async ValueTask DisposeAsync()

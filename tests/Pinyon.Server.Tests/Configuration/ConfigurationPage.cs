@@ -89,7 +89,7 @@ internal static partial class ConfigurationPage
         `"Groups": {"users": {"TimeToLive": "60s"}}` or `PINYON__GROUPS__users__TIME_TO_LIVE=60s`. Keys from several
         sources are merged, but a list such as `--groups 'users,orders'` replaces the groups of lower-priority sources.
 
-        The first eleven options describe a group's [origin](../server/origins.md), and exist only in the server.
+        The options up to `max-value-size` describe a group's [origin](../server/origins.md) in the server.
 
         | Name, key | Default | Description |
         |---|---|---|

@@ -44,6 +44,8 @@ public sealed class NginxOriginTests : IAsyncLifetime
                     if ($http_authorization != "Bearer 5ec2e7") { return 401; }
                     location /cats/ { alias ./; add_header Surrogate-Key "cats pets"; }
                     location /uncached/ { alias ./; expires 0; }
+                    location /private/ { alias ./; add_header Cache-Control "max-age=0, private"; }
+                    location = /expired { return 302 /cats/tom.txt; }
                     location = /empty { return 204; }
                     location = /forbidden { return 403 "private words"; }
                     location = /limited { add_header Retry-After 30 always; return 429 "private words"; }
@@ -79,6 +81,23 @@ public sealed class NginxOriginTests : IAsyncLifetime
         await Wait.UntilAsync(() => File.ReadAllLines(log).Length >= 5);
         (await File.ReadAllLinesAsync(log, Cancellation)).Select(line => line.Split(' ')[8])
             .ShouldBe(["200", "204", "200", "200", "304"]);
+    }
+
+    [Fact]
+    public async Task One_line_each_allows_a_redirect_caches_private_files_and_makes_403_a_missing_key()
+    {
+        const string Lines = """
+            "RedirectTargets": "/cats/", "OverrideCacheHeaders": "private", "NotFoundStatuses": [403], "From"
+            """;
+        await using var plain = new OriginNode(_machine, Groups, _time);
+        await using var adapted = new OriginNode(_machine, Groups.Replace("\"From\"", Lines), _time);
+
+        (await plain.GetAsync("expired"), await plain.GetAsync("forbidden")).ShouldBe(("LoadFailed", "LoadFailed"));
+        (await plain.GetLifetimeAsync("private/tom.txt")).ShouldBe(0);
+
+        (await adapted.GetAsync("expired")).ShouldStartWith("a cat");
+        (await adapted.GetAsync("forbidden")).ShouldBe("NotFound");
+        (await adapted.GetLifetimeAsync("private/tom.txt")).ShouldNotBeNull().ShouldBeGreaterThan(3_000);
     }
 
     [Fact]

@@ -9,6 +9,7 @@ namespace Pinyon.Server.Tests.Loaders;
 internal sealed class OriginNode : IAsyncDisposable
 {
     private readonly PinyonNode _node;
+    private readonly ConfigurationReloader _reloader;
 
     public OriginNode(string origin, FakeTimeProvider time)
         : this(new TestMachine(), $"g={origin}", time)
@@ -17,8 +18,13 @@ internal sealed class OriginNode : IAsyncDisposable
 
     /// <summary>Starts a node with the value of <c>--groups</c>, which must have the group g.</summary>
     public OriginNode(TestMachine machine, string groups, FakeTimeProvider time)
+        : this(machine.OptionsOf("--groups", groups), time)
     {
-        Groups = new ServerGroups(machine.OptionsOf("--groups", groups), time, new FakeLogger<ServerGroups>(Log));
+    }
+
+    public OriginNode(ServerOptions options, FakeTimeProvider time)
+    {
+        Groups = new ServerGroups(options, time, new FakeLogger<ServerGroups>(Log));
         _node = new PinyonNode(new PinyonNodeOptions
         {
             Name = "node1",
@@ -26,6 +32,8 @@ internal sealed class OriginNode : IAsyncDisposable
             Groups = [.. Groups.All],
             TimeProvider = time,
         });
+        _reloader = new ConfigurationReloader(options, Groups, _node, new FakeLogger<ConfigurationReloader>(), time);
+        _ = _reloader.StartAsync(Cancellation);
     }
 
     public ServerGroups Groups { get; }
@@ -51,6 +59,10 @@ internal sealed class OriginNode : IAsyncDisposable
         }
     }
 
+    /// <summary>Reads a key whose load fails, and returns the message that operators see.</summary>
+    public async Task<string> GetErrorAsync(string key) =>
+        (await Should.ThrowAsync<CacheException>(async () => await Group.GetAsync(key, Cancellation))).Message;
+
     /// <summary>Reads a key, and returns for how many seconds it is cached then, or null for no limit.</summary>
     public async Task<double?> GetLifetimeAsync(string key)
     {
@@ -60,6 +72,7 @@ internal sealed class OriginNode : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        _reloader.Dispose();
         await _node.DisposeAsync();
         Groups.Dispose();
     }

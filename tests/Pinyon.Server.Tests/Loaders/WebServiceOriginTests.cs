@@ -9,6 +9,7 @@ using Pinyon.Reports;
 using Pinyon.Server.Api;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Loaders;
+using Pinyon.Server.Rest.Contracts;
 using Pinyon.Server.Tests.Configuration;
 
 namespace Pinyon.Server.Tests.Loaders;
@@ -197,7 +198,8 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
         using var groups = new ServerGroups(options, _time);
 
         _machine.WithFile("url", url);
-        _time.Advance(TimeSpan.FromSeconds(2));
+        groups.ReloadSecrets("g", mayUpdate: () => true);
+        groups.ReloadSecrets("g", mayUpdate: () => true);
 
         groups.UpdateOriginVersion(groups.All.Single(group => group.Name is "g")).ShouldBe(isChanged);
     }
@@ -287,7 +289,8 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(403, "", "The origin responded with 403 Forbidden.")]
+    [InlineData(401, "", "The origin responded with 401 Unauthorized.")]
+    [InlineData(403, "", $"The origin responded with 403 Forbidden. {OriginErrors.NotFoundHint}.")]
     [InlineData(200, """ "MaxValueSize": "1B" """, "The origin's response has more than 1 bytes (max-value-size).")]
     [InlineData(302, "", "The origin redirected.")]
     public async Task A_client_learns_the_cause_of_a_failure_but_no_body_and_no_address(
@@ -363,7 +366,11 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
         string options, string control, bool isReported)
     {
         await using OriginNode node = Start(options);
-        _respond = response => response.Headers.CacheControl = control;
+        _respond = response =>
+        {
+            response.Headers.CacheControl = control;
+            response.Headers.ETag = "\"1\"";
+        };
         await node.GetAsync("a");
         await node.GetAsync("b");
 

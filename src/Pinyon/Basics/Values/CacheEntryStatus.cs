@@ -18,6 +18,9 @@ public enum CacheEntryStatus
     /// </summary>
     Stale,
 
-    /// <summary>The value was loaded, but its loader has forbidden to store it, or it does not fit.</summary>
+    /// <summary>
+    /// The value was loaded, but not stored: its loader has forbidden that, it does not fit, or a write or removal has
+    /// overtaken the load.
+    /// </summary>
     Uncacheable,
 }

@@ -114,7 +114,7 @@ internal sealed class LoadResultStore(
         if (!result.SupersedesEntry) return LookupStale(key, failedVersion) ?? LoadOutcome.FromFailure(result);
 
         var entry = new LoadedEntry(result, times);
-        if (shouldStore && entry.IsStorable) entry.IsStorable = TryWrite(key, version, entry, result.Validator);
+        entry.IsStorable = shouldStore && entry.IsStorable && TryWrite(key, version, entry, result.Validator);
         if (shouldStore && !entry.IsStorable) RemoveSuperseded(key, version);
         return result.IsFailure ? LoadOutcome.FromFailure(result) : entry.ToOutcome(version);
     }

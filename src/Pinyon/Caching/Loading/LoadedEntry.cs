@@ -51,7 +51,7 @@ internal sealed class LoadedEntry
 
     public bool IsNegative { get; }
 
-    /// <summary>Whether the entry may be stored. It is set to false if the store has no space for it.</summary>
+    /// <summary>Whether the entry may be stored. It is set to false if it is discarded or does not fit.</summary>
     public bool IsStorable { get; set; }
 
     /// <summary>The time to live in milliseconds, or 0 for no limit.</summary>

@@ -49,6 +49,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The headers of a group's origin keep its values from being served from the cache.</summary>
     public const string UncachedOrigin = "uncached_origin";
 
+    /// <summary>The loads from a group's origin succeed, but its responses suggest a wrong setting.</summary>
+    public const string OriginQuirk = "origin_quirk";
+
     /// <summary>The member's groups differ from those of other members.</summary>
     public const string Groups = "groups";
 
@@ -127,8 +130,9 @@ internal sealed record HealthProblem(string Code, string Message)
             + "not fit, add memory or members, or delete entries.",
         Origin => "Read the logs of the origin and the members. On a server, --check tests the group's settings.",
         UncachedOrigin =>
-            "Make the origin send a max-age, or set the group's override-cache-headers: on lets the group's lifetime "
-            + "win, and off accepts the origin's headers without this warning.",
+            "Make the origin send a max-age, or set the option that the message names. To accept the origin's headers "
+            + "without this warning, set override-cache-headers=off.",
+        OriginQuirk => "Change the group's settings as the message says.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",
         UnstoredCopies => "Raise --memory on the affected members, and write the lost entries again.",
         DroppedEntries =>
