@@ -26,13 +26,14 @@ public sealed class ProxyTests
     [Fact]
     public Task An_origin_below_a_domain_of_no_proxy_is_reached_at_its_second_address() => GuidePage.FromConsole("""
         $ printf '127.0.0.%s api.corp.test\n' 2 3 >>/etc/hosts
-        $ getent ahostsv4 api.corp.test | awk '/STREAM/ { print $1 }' >addresses
-        $ echo 'import socket, sys, time; address = (sys.argv[1], 9528)' >drop.py
-        $ echo 'held = socket.create_server(address, backlog=0), socket.create_connection(address)' >>drop.py
-        $ echo 'open("full", "w"); time.sleep(600)' >>drop.py
-        $ python3 drop.py $(sed -n 1p addresses) &
-        $ echo nut >pine; python3 -m http.server 9528 --bind $(sed -n 2p addresses) >web.log 2>&1 &
-        $ until test -e full && curl -sf --noproxy '*' $(sed -n 2p addresses):9528/pine; do sleep 0.1; done
+        $ echo 'import socket, time; found = socket.getaddrinfo("api.corp.test", 9528, type=1)' >drop.py
+        $ echo 'held = socket.create_server(found[0][4], backlog=0), socket.create_connection(found[0][4])' >>drop.py
+        $ echo 'print(found[1][4][0], flush=True); time.sleep(600)' >>drop.py
+        $ python3 drop.py >second &
+        $ until test -s second || ((SECONDS > 20)); do sleep 0.1; done
+        $ echo nut >pine; python3 -m http.server 9528 --bind $(cat second) >web.log 2>&1 &
+        $ until curl -sf --noproxy '*' $(cat second):9528/pine || ((SECONDS > 40)); do sleep 0.1; done
+        nut
         $ export no_proxy=corp.test http_proxy=http://127.0.0.1:9
         $ pinyon-server --memory 64MB --groups 'g=http://api.corp.test:9528/{key};check-key=pine' --check
         ok      g: The key 'pine' has 4 bytes.

@@ -12,10 +12,10 @@ internal static class GroupOptionTable
             + "`postgres`, `mysql` or `mariadb`. In a URL, `{+key}` keeps the key's slashes."),
         ("KeyTemplate", null, "Names the parts of a key, as in `{id}/{w}x{h}`, which the origin's URL or query then "
             + "uses instead of `key`. Only a part such as `{+path}` may have slashes. Other keys are not found."),
-        ("Headers", null, "The names and values of the headers that are sent to a web origin, or one `NAME: VALUE`. A "
-            + "value may contain `{file:PATH}`, which is reloaded when it changes, or `{env:NAME}`."),
-        ("CaFile", null, "A PEM file with the CAs that are trusted for an `https://` origin, instead of the system's. "
-            + "It is reloaded when it changes."),
+        ("Headers", null, "The names and values of a web origin's request headers, or one `NAME: VALUE`. A "
+            + "value may contain `{file:PATH}`, which is reloaded, or `{env:NAME}`."),
+        ("CaFile", null, "A PEM file whose CAs replace the system's for an `https://` origin. It is reloaded when it "
+            + "changes."),
         ("OverrideCacheHeaders", "off", "Which caching headers the group's lifetimes override: `on` for lifetimes, "
             + "`private` for that directive too, or `no-store` for all."),
         ("CdnMaxAge", "off", "Whether `max-age` in `CDN-Cache-Control` or `Surrogate-Control` gives the lifetime."),
