@@ -13,21 +13,21 @@ internal static class ResponseRuleReader
     /// <param name="origin">The group's web origin, or null if it has none, or an invalid one.</param>
     public static ResponseRules Read(SettingReader reader, OriginUrlTemplate? origin) => new()
     {
-        Override = Read(reader, "OverrideCacheHeaders", ParseOverride),
-        UsesCdnMaxAge = Read(reader, "CdnMaxAge", Switch) is true,
+        OverrideCacheHeaders = Read(reader, "OverrideCacheHeaders", ParseOverride),
+        CdnMaxAge = Read(reader, "CdnMaxAge", Switch) is true,
         NotFoundStatuses = ReadList(reader, "NotFoundStatuses", ParseStatus),
         RedirectTargets = ReadList(reader, "RedirectTargets", text => ParseTarget(text, origin)),
-        Encoding = Read(reader, "ContentEncoding", EnumName<EncodedBodyHandling>),
+        ContentEncoding = Read(reader, "ContentEncoding", EnumName<EncodedBodyHandling>),
     };
 
     /// <summary>Returns the keys of the settings that have an effect, and therefore need a web origin.</summary>
     public static IEnumerable<string> GetUsedKeys(ResponseRules rules)
     {
-        if (rules.Override > CacheOverride.Off) yield return "OverrideCacheHeaders";
-        if (rules.UsesCdnMaxAge) yield return "CdnMaxAge";
+        if (rules.OverrideCacheHeaders > CacheOverride.Off) yield return "OverrideCacheHeaders";
+        if (rules.CdnMaxAge) yield return "CdnMaxAge";
         if (rules.NotFoundStatuses.Count > 0) yield return "NotFoundStatuses";
         if (rules.RedirectTargets.Count > 0) yield return "RedirectTargets";
-        if (rules.Encoding is not null) yield return "ContentEncoding";
+        if (rules.ContentEncoding is not null) yield return "ContentEncoding";
     }
 
     private static T? Read<T>(SettingReader reader, string key, Func<string, Parsed<T>> parse)

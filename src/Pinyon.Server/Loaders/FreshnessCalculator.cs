@@ -42,9 +42,9 @@ internal static class FreshnessCalculator
         HttpResponseMessage response, DateTimeOffset received, TimeSpan delay, ResponseRules rules)
     {
         CacheOverride required = GetRequiredOverride(response);
-        if (required <= rules.Override) required = CacheOverride.Off;
-        CacheControlDirectives? control = rules.UsesCdnMaxAge ? FindCdnDirectives(response) : null;
-        if (control is null && rules.Override >= CacheOverride.On)
+        if (required <= rules.OverrideCacheHeaders) required = CacheOverride.Off;
+        CacheControlDirectives? control = rules.CdnMaxAge ? FindCdnDirectives(response) : null;
+        if (control is null && rules.OverrideCacheHeaders >= CacheOverride.On)
         {
             return Freshness.Unspecified with { RequiredOverride = required };
         }

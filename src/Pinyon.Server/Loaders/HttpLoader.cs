@@ -65,7 +65,7 @@ internal sealed class HttpLoader : IOriginLoader
         _time = time;
         _pauses = new RetryPauseTable(time);
         _redirects = new RedirectPolicy(_origin, options.Rules.RedirectTargets, options.HasCredentials);
-        _encoding = new EncodingRule(options.Rules.Encoding);
+        _encoding = new EncodingRule(options.Rules.ContentEncoding);
         _proxy = options.AllowsProxy
             ? HttpClient.DefaultProxy
             : new BypassingProxy(HttpClient.DefaultProxy, _origin.IsSameOrigin);
@@ -102,7 +102,7 @@ internal sealed class HttpLoader : IOriginLoader
 
     public string Identity => string.Join('\n', _options.Headers
         .Select(header => header.Identity)
-        .Append(_options.Rules.Encoding is { } handling ? $"content-encoding={handling}" : null)
+        .Append(_options.Rules.ContentEncoding is { } handling ? $"content-encoding={handling}" : null)
         .OfType<string>()
         .Order(StringComparer.Ordinal)
         .Prepend(_origin.Identity));

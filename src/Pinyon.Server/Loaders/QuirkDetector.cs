@@ -48,7 +48,7 @@ internal sealed class QuirkDetector(ResponseRules rules, GroupOptions group, Tim
     /// <param name="result">The result, with <paramref name="freshness"/> applied.</param>
     public void Record(HttpResponseMessage response, HttpValidator? sent, Freshness freshness, LoadResult result)
     {
-        if (sent is not null && rules.Encoding is null) _ignoresOwnETags = sent.IsIgnoredBy(response);
+        if (sent is not null && rules.ContentEncoding is null) _ignoresOwnETags = sent.IsIgnoredBy(response);
 
         int status = (int)response.StatusCode;
         bool isMissing = result.Status is LoadStatus.NotFound;
@@ -83,7 +83,7 @@ internal sealed class QuirkDetector(ResponseRules rules, GroupOptions group, Tim
         string fix = hasCdnLifetime switch
         {
             false => "Set override-cache-headers=on to use the group's lifetime instead.",
-            true when rules.UsesCdnMaxAge => "Set cdn-max-age=off and override-cache-headers=on to ignore its headers.",
+            true when rules.CdnMaxAge => "Set cdn-max-age=off and override-cache-headers=on to ignore its headers.",
             true => "Set cdn-max-age=on to use its lifetime for CDNs instead.",
         };
         string text = $"sends a header such as max-age=0 or no-cache, so every read asks it again. {fix}";
@@ -97,8 +97,8 @@ internal sealed class QuirkDetector(ResponseRules rules, GroupOptions group, Tim
 
     private bool IsReported(Quirk quirk, long? cachedAt)
     {
-        bool isAccepted = quirk.Code is HealthProblem.UncachedOrigin && rules.Override is CacheOverride.Off;
-        return !isAccepted && (cachedAt is not { } timestamp || time.GetElapsedTime(timestamp) >= quirk.QuietTime);
+        if (quirk.Code is HealthProblem.UncachedOrigin && rules.OverrideCacheHeaders is CacheOverride.Off) return false;
+        return cachedAt is not { } timestamp || time.GetElapsedTime(timestamp) >= quirk.QuietTime;
     }
 
     /// <summary>What was wrong with a load.</summary>

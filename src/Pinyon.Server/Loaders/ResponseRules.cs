@@ -4,10 +4,10 @@ namespace Pinyon.Server.Loaders;
 internal sealed record ResponseRules
 {
     /// <summary>The caching headers that the group's lifetimes override, or null if the option is not set.</summary>
-    public CacheOverride? Override { get; init; }
+    public CacheOverride? OverrideCacheHeaders { get; init; }
 
     /// <summary>Whether <c>CDN-Cache-Control</c> or <c>Surrogate-Control</c> gives the lifetime.</summary>
-    public bool UsesCdnMaxAge { get; init; }
+    public bool CdnMaxAge { get; init; }
 
     /// <summary>The statuses that mean "not found", besides 404 and 410.</summary>
     public IReadOnlyList<int> NotFoundStatuses { get; init; } = [];
@@ -16,7 +16,7 @@ internal sealed record ResponseRules
     public IReadOnlyList<Uri> RedirectTargets { get; init; } = [];
 
     /// <summary>What happens to a body that is encoded although it was not asked to be, or null.</summary>
-    public EncodedBodyHandling? Encoding { get; init; }
+    public EncodedBodyHandling? ContentEncoding { get; init; }
 }
 
 /// <summary>The levels of <c>override-cache-headers</c>. Each level includes the ones before it.</summary>

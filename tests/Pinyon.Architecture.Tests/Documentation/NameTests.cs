@@ -52,7 +52,7 @@ public sealed partial class NameTests
 
         // Test runners, HTTP, sizes
         "FullyQualifiedName", "A_missing_key_is_loaded_once", "Allow", "Authorization", "Expires", "KiB",
-        "Forwarded",
+        "Forwarded", "Vary",
 
         // Redis and its clients
         "Errorstats", "RedisCache", "avg_ttl", "execute_command", "set_many",
