@@ -22,6 +22,23 @@ public sealed class ProxyTests
         0
         """).TypeAsync();
 
+    // The listener on the first address has a full backlog, so it drops packets.
+    [Fact]
+    public Task An_origin_below_a_domain_of_no_proxy_is_reached_at_its_second_address() => GuidePage.FromConsole("""
+        $ printf '127.0.0.%s api.corp.test\n' 2 3 >>/etc/hosts
+        $ echo 'import socket, time; found = socket.getaddrinfo("api.corp.test", 9528, type=1)' >drop.py
+        $ echo 'held = socket.create_server(found[0][4], backlog=0), socket.create_connection(found[0][4])' >>drop.py
+        $ echo 'print(found[1][4][0], flush=True); time.sleep(600)' >>drop.py
+        $ python3 drop.py >second &
+        $ until test -s second || ((SECONDS > 20)); do sleep 0.1; done
+        $ echo nut >pine; python3 -m http.server 9528 --bind $(cat second) >web.log 2>&1 &
+        $ until curl -sf --noproxy '*' $(cat second):9528/pine || ((SECONDS > 40)); do sleep 0.1; done
+        nut
+        $ export no_proxy=corp.test http_proxy=http://127.0.0.1:9
+        $ pinyon-server --memory 64MB --groups 'g=http://api.corp.test:9528/{key};check-key=pine' --check
+        ok      g: The key 'pine' has 4 bytes.
+        """).TypeAsync();
+
     // The names keep the addresses from being recognized as loopback.
     [Fact]
     public Task Etcd_and_members_are_reached_directly() => GuidePage.FromConsole($"""
