@@ -239,7 +239,8 @@ internal sealed class Requester
         _options.Limits.ThrowIfTooLong(transfer.Start, isStreamed: reply is not null);
         if (reply is not null)
         {
-            await transfer.OpenAsync(budgets.RepliesReceived, budgetTimeout);
+            // The consumer of an ordinary page never waits, and never sees only a part of it.
+            await transfer.OpenAsync(budgets.RepliesReceived, budgetTimeout, firstBytes: transfer.Length);
             return (reply, ProtocolError.None);
         }
 

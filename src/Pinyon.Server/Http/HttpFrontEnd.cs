@@ -110,7 +110,7 @@ internal sealed partial class HttpFrontEnd(
         if (!route.IsBrief) return IoThread.IsInUse;
         if (!hasBody) return false;
 
-        // A chunked body can have any length. Only the handler of a PUT decides itself whether to leave for a copy.
+        // A chunked body can have any length. The value of a PUT goes from the socket to the store or its owner.
         bool isCopied = request.IsHttps || !HttpMethods.IsPut(request.Method);
         return IoThreadLimits.MustLeaveToTransfer(request.ContentLength ?? long.MaxValue, isCopied);
     }

@@ -11,7 +11,7 @@ internal static class IoThreadLimits
     private const int MaxParsedBytes = 32 << 10;
 
     /// <summary>Returns whether the caller must leave its thread before it copies that many bytes.</summary>
-    public static bool MustLeaveToCopy(long bytes) => bytes > MaxCopiedBytes && IoThread.IsInUse;
+    public static bool MustLeaveToCopy(long bytes) => MustLeaveToTransfer(bytes, isCopied: true);
 
     /// <summary>Returns whether the caller must leave its thread before it sends or receives that many bytes.</summary>
     /// <param name="bytes">The length of the body.</param>

@@ -108,7 +108,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
         TimeSpan age = time.GetUtcNow().UtcDateTime - stamp.ModifiedAt;
         LoadResult result = stamp.Validator == validator
             ? LoadResult.NotModified
-            : LoadResult.Found(Read(file, (int)stamp.Length, cancellationToken));
+            : Read(file, (int)stamp.Length, cancellationToken);
 
         // A file that a rename has replaced meanwhile has another identity, but was read completely.
         var stampAfter = FileStamp.Read(file);
@@ -136,7 +136,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
         }
     }
 
-    private static byte[] Read(SafeFileHandle file, int length, CancellationToken cancellationToken)
+    private static LoadResult Read(SafeFileHandle file, int length, CancellationToken cancellationToken)
     {
         byte[] bytes = LoadBufferAllocator.Allocate(length, cancellationToken);
         for (int offset = 0, read; offset < length; offset += read)
@@ -146,6 +146,6 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
             if (read == 0) throw new EndOfStreamException();
         }
 
-        return bytes;
+        return LoadResult.Found(bytes.AsMemory(0, length)) with { PooledArray = LoadBufferAllocator.AsPooled(bytes) };
     }
 }

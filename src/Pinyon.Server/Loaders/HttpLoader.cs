@@ -312,6 +312,7 @@ internal sealed class HttpLoader : IOriginLoader
         return LoadResult.Found(buffer.AsMemory(0, length)) with
         {
             ContentType = ContentTypes.IsValid(contentType) ? contentType : null,
+            PooledArray = LoadBufferAllocator.AsPooled(buffer),
         };
     }
 

@@ -31,6 +31,21 @@ public sealed class LargeLoadTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Theory]
+    [InlineData(true, true)]
+    [InlineData(false, false)]
+    public async Task A_pooled_array_is_reused_only_if_no_reply_refers_to_it(bool isCacheable, bool isReused)
+    {
+        // No other test rents an array of this length.
+        byte[] array = new byte[isCacheable ? 777_001 : 555_001];
+        LoadResult result = LoadResult.Found(array) with { PooledArray = array, IsCacheable = isCacheable };
+
+        PeerReply[] replies = await LoadAsync(result, new PeerReadOptions());
+
+        ReferenceEquals(ByteArrays.Rent(array.Length), array).ShouldBe(isReused);
+        Array.ForEach(replies, reply => reply.Dispose());
+    }
+
+    [Theory]
     [InlineData(0)]
     [InlineData(100_000)]
     public async Task All_waiters_stream_the_stored_value(int start)

@@ -22,6 +22,9 @@ internal static class ConnectionLimitSetup
     /// </summary>
     public const int DefaultSendBufferSize = 64 << 10;
 
+    /// <summary>The bytes that fit that buffer. Linux doubles its size, and uses a part for bookkeeping.</summary>
+    public const int DefaultSendCapacity = (2 * DefaultSendBufferSize) - (8 << 10);
+
     /// <summary>The size of each connection's socket receive buffer when memory is scarce, in bytes.</summary>
     private const int SmallReceiveBufferSize = 64 << 10;
 

@@ -178,7 +178,7 @@ internal sealed class RequestBodyReader(
         PipeReader input = context.Request.BodyReader;
         long? length = context.Request.ContentLength;
         SocketPipeReader? socket =
-            length > AlwaysAcceptedBytes ? IoThreadConnection.OfPlainRequest(context)?.Reader : null;
+            length > MemoryBudget.MaxUncountedBytes ? IoThreadConnection.OfPlainRequest(context)?.Reader : null;
         long startTimestamp = time.GetTimestamp();
         ITimer? timer = null; // Created on demand: most bodies arrive together with their headers and need no timeout.
         try

@@ -209,13 +209,14 @@ internal sealed class StreamingResponse(TimeProvider time)
         SocketPipeWriter? socket = ValueBodyWriter.FindSocket(context, entry);
         if (IoThreadLimits.MustLeaveToTransfer(length, isCopied: socket is null)) await IoThread.LeaveAsync();
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-        using ITimer overdue =
-            time.CreateTimer(CancelIfLoadsWait, linked, TransferTimeout.ForSize(length), ContentionCheckInterval);
-        int activeResponses = Interlocked.Increment(ref _activeResponses);
-        bool usesLargeBuffers = activeResponses <= MaxLargeBufferResponses && length > SmallChunkSize;
+        using ITimer? overdue = entry.Stream is null
+            ? time.CreateTimer(CancelIfLoadsWait, linked, TransferTimeout.ForSize(length), ContentionCheckInterval)
+            : null;
+        bool usesLargeBuffers = Interlocked.Increment(ref _activeResponses) <= MaxLargeBufferResponses;
+        bool enlargesSendBuffer = usesLargeBuffers && length > ConnectionLimitSetup.DefaultSendCapacity;
         try
         {
-            if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, LargeSendBuffer);
+            if (enlargesSendBuffer) ConnectionLimitSetup.SetSendBuffer(context, LargeSendBuffer);
             var body = new ValueBodyWriter(context.Response, entry, usesLargeBuffers ? ChunkSize : SmallChunkSize);
             if (framing.IsEscaped) await body.WriteEscapedAsync(framing.Prefix, linked.Token);
             else await body.WriteAsync(framing.Prefix, length, socket, linked.Token);
@@ -230,7 +231,7 @@ internal sealed class StreamingResponse(TimeProvider time)
         finally
         {
             Interlocked.Decrement(ref _activeResponses);
-            if (usesLargeBuffers)
+            if (enlargesSendBuffer)
             {
                 ConnectionLimitSetup.SetSendBuffer(context, ConnectionLimitSetup.DefaultSendBufferSize);
             }

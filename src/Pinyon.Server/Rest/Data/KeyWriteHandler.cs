@@ -38,7 +38,6 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         int maxBytes = isCollection ? collections.MaxImportBytes : bodies.MaxBytes;
         using RequestBody body = await bodies.ReadUpToAsync(
             request.Context, maxBytes, yieldsWhenStalled: false, isPlain ? ReserveIfLarge(request, value) : null);
-        if (IoThreadLimits.MustLeaveToCopy(body.Bytes.Length)) await IoThread.LeaveAsync();
         if (isParsed && IoThreadLimits.MustLeaveToParse(body.Bytes.Length)) await IoThread.LeaveAsync();
         using BatchReservation? memory =
             isCollection ? await collections.ReserveImportAsync(body, request.Aborted) : null;

@@ -107,6 +107,9 @@ public sealed record LoadResult
 
     internal ReadOnlyMemory<byte> Bytes { get; private init; }
 
+    /// <summary>The rented array that has the bytes, or null. It is reused if no caller keeps them.</summary>
+    internal byte[]? PooledArray { get; init; }
+
     internal string Message { get; private init; } = "";
 
     /// <summary>What a typed loader has serialized, for a reader in this process that cannot use the bytes.</summary>

@@ -16,6 +16,8 @@ internal sealed class Flight(CacheKey key, ulong version)
 
     private LoaderInvocation? _call;
     private bool _hasLoan;
+    private byte[]? _pooledArray;
+    private int _valueUsers = 2; // The load itself, and its first caller.
 
     public CacheKey Key => key;
 
@@ -78,5 +80,21 @@ internal sealed class Flight(CacheKey key, ulong version)
         Call?.BorrowPermit();
     }
 
-    public void Complete(LoadOutcome? outcome) => _outcome.TrySetResult(outcome);
+    /// <summary>Counts a further caller, who may use the loaded value until <see cref="ReleaseValue"/>.</summary>
+    public void AddValueUser() => Interlocked.Increment(ref _valueUsers);
+
+    /// <summary>
+    /// Records that one caller does not use the loader's bytes, because it streams the value from the store. After the
+    /// last caller, a pooled array is reused. A caller that keeps the bytes leaves it to the garbage collector.
+    /// </summary>
+    public void ReleaseValue()
+    {
+        if (Interlocked.Decrement(ref _valueUsers) == 0 && _pooledArray is { } array) ByteArrays.Return(array);
+    }
+
+    public void Complete(LoadOutcome? outcome, byte[]? pooledArray = null)
+    {
+        _pooledArray = pooledArray;
+        if (_outcome.TrySetResult(outcome)) ReleaseValue();
+    }
 }

@@ -79,6 +79,7 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<Cache
     /// <param name="mayFollowRemoval">Whether a tag may have been removed between its start and the request.</param>
     public void Join(Flight flight, bool mayFollowRemoval)
     {
+        flight.AddValueUser();
         Flight = flight;
         _hasJoined = true;
         _mayFollowRemoval = mayFollowRemoval;

@@ -375,7 +375,7 @@ internal sealed class ReadThroughLoader(
         }
         finally
         {
-            flight.Complete(outcome);
+            flight.Complete(outcome, result.PooledArray);
         }
     }
 

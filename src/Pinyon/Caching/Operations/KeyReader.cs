@@ -163,6 +163,17 @@ internal sealed class KeyReader(
         return (result, entry);
     }
 
+    /// <summary>Opens a string as a stream, and counts the hit. Returns false if that needs a request.</summary>
+    public bool TryOpen(in CacheKey key, out PeerResult result)
+    {
+        bool isOpen = largeValues.TryOpenPinned(key, Index.Start, out OpenedValue value)
+            && value is { Entry.Type: EntryType.String, Stream.Length: > 0 };
+        result = PeerResultMapper.ToResult(value.Entry, value.ContentType) with { Stream = value.Stream };
+        if (isOpen) Record(key, value.Entry, LookupOptions.Direct);
+        else value.Stream?.Dispose();
+        return isOpen;
+    }
+
     /// <inheritdoc cref="LargeValueReader.TryOpenVersion"/>
     public ValueStream? TryOpenVersion(in CacheKey key, ulong version, int length) =>
         largeValues.TryOpenVersion(key, version, length);

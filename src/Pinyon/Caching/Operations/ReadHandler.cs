@@ -101,7 +101,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 share.Dispose();
                 FlightWaiter[] waiters = await LoadAsync(request, missing, cancellationToken);
                 reply.AddLoaded(missing, [.. missing.Zip(waiters, (i, waiter) => ToLoadResult(request, i, waiter))]);
-                share = await ReserveLoadedAsync(request, caller, reply, waiters[0].Outcome, cancellationToken)
+                share = await ReserveLoadedAsync(request, caller, reply, waiters[0], cancellationToken)
                     ?? reply.RejectValues();
             }
 
@@ -198,7 +198,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     // Counts the loaded values against the budget for replies until the reply has been sent. All waiters for a large
     // value stream it from the store, or else share the loader's array, which is counted once.
     private async ValueTask<BudgetReservation?> ReserveLoadedAsync(
-        PeerRequest request, Caller caller, ReplyBuilder reply, LoadOutcome? outcome, CancellationToken token)
+        PeerRequest request, Caller caller, ReplyBuilder reply, FlightWaiter waiter, CancellationToken token)
     {
         if (!caller.StreamsLargeValue || reply.Results is not [{ Length: > PeerResult.MaxInlineValueLength } large])
         {
@@ -208,12 +208,13 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         if (group.KeyReader.TryOpenVersion(request.Items[0].Key, large.Version, large.Value.Length) is { } stream)
         {
             reply.Results[0] = large with { Value = default, Stream = stream };
+            waiter.Flight?.ReleaseValue();
             return BudgetReservation.None;
         }
 
         if (caller.Budget is not { } budget) return BudgetReservation.None;
         SharedReservation shared =
-            _reservations.GetValue((FoundLoad)outcome!, loaded => new(budget, loaded.Value.Length));
+            _reservations.GetValue((FoundLoad)waiter.Outcome!, loaded => new(budget, loaded.Value.Length));
         return await shared.JoinAsync(request.BudgetTimeout);
     }
 

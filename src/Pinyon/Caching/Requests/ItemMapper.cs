@@ -40,7 +40,7 @@ internal static class ItemMapper
         }
 
         IReadOnlyList<string> tags = value.Tags ?? [];
-        if (TagList.Validate(tags) is { } error)
+        if (tags.Count > 0 && TagList.Validate(tags) is { } error)
         {
             throw new ArgumentException(error, nameof(value));
         }

@@ -113,8 +113,17 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
         LocalReadStatus status = _local.Read(key, load, ref buffer, out EntryHeader entry);
         if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
         pooled.ReturnArray();
-        return CompleteAsync(status, key, load, streams: true, options: null, token);
+        bool isLarge = status is LocalReadStatus.NeedsRequest && entry.Length > LocalAccessor.MaxCopiedLength;
+        return isLarge
+            ? OpenLargeAsync(key, load, token)
+            : CompleteAsync(status, key, load, streams: true, options: null, token);
     }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ValueTask<CacheEntry?> OpenLargeAsync(in CacheKey key, bool load, CancellationToken token) =>
+        _local.TryOpen(key, out PeerResult value)
+            ? new(ItemMapper.ToEntry(value))
+            : RequestAsync(new PeerItem(key), load, streams: true, token);
 
     // Not inlined, so that a hit does not clear the stack space of a request.
     [MethodImpl(MethodImplOptions.NoInlining)]

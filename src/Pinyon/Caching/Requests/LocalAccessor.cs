@@ -97,6 +97,15 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         return GetStatus(entry);
     }
 
+    /// <summary>Opens a large string of this node's store as a stream, which the caller must dispose.</summary>
+    public bool TryOpen(in CacheKey key, out PeerResult value)
+    {
+        value = default;
+        bool isOpen = group.KeyReader.CanReadNow(views.Current, key) && group.KeyReader.TryOpen(key, out value);
+        if (isOpen && node.RequestLog.IsEnabled) Log(PeerOperation.Get, key);
+        return isOpen;
+    }
+
     /// <summary>Opens the near-cache copy of a large string as a stream, which the caller must dispose.</summary>
     public bool TryOpenCopy(in PeerItem item, out PeerResult copy)
     {

@@ -36,7 +36,6 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         if (TryOpenPinned(key, start, out OpenedValue value)
             || await Queue.WaitAsync(() => TryOpenPinned(key, start, out value), GracePeriod, cancellationToken))
         {
-            if (value.Stream is PinnedValueStream stream) AllowUnpinning(stream);
             return value;
         }
 
@@ -68,9 +67,9 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         return stream;
     }
 
-    /// <summary>Opens a key's value as a pinned stream.</summary>
+    /// <summary>Opens a key's value as a pinned stream without waiting. It can be unpinned later.</summary>
     /// <returns>False if the limit on pinned memory is reached and no stream can be unpinned.</returns>
-    private bool TryOpenPinned(in CacheKey key, Index start, out OpenedValue value)
+    public bool TryOpenPinned(in CacheKey key, Index start, out OpenedValue value)
     {
         var buffer = new EntryBuffer(maxLength: 0);
         EntryHeader entry;
@@ -91,7 +90,9 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         }
 
         int offset = entry.PrefixLength + ValueStream.GetOffset(start, entry.Length);
-        value = new OpenedValue(entry, buffer.ContentType, CreateStream(key, pin, offset));
+        PinnedValueStream stream = CreateStream(key, pin, offset);
+        AllowUnpinning(stream);
+        value = new OpenedValue(entry, buffer.ContentType, stream);
         return true;
     }
 
