@@ -18,10 +18,6 @@ internal sealed class FrameReader
     private int _end;
     private bool _wasFull;
 
-    /// <summary>Whether the latest frame is a data frame of the full length, which another one follows.</summary>
-    private bool _expectsData;
-    private bool _isInDataFrame;
-
     public FrameReader() => _bytes = _smallBuffer;
 
     /// <summary>
@@ -35,7 +31,7 @@ internal sealed class FrameReader
             _bytes.AsSpan(_start, _end - _start).CopyTo(_bytes);
             _end -= _start;
             _start = 0;
-            if (_end == 0 && !_expectsData)
+            if (_end == 0)
             {
                 ReplaceBuffer(_smallBuffer);
             }
@@ -85,9 +81,7 @@ internal sealed class FrameReader
         int available = _end - _start - FrameHeader.HeaderLength;
         frame = available < 0 ? default : FrameHeader.Read(_bytes.AsSpan(_start));
         if (frame.Length > FrameHeader.MaxMessageLength) return FrameReadStatus.Invalid;
-        if (available >= 0 && !_isInDataFrame) _expectsData = frame.Length == FrameWriter.MaxDataBytes;
         bool isPartialData = frame.Type is FrameType.Data && available < frame.Length;
-        if (available >= 0) _isInDataFrame = isPartialData;
         if (isPartialData && available > 0)
         {
             // Return the received bytes, and leave only the header of a frame with the missing bytes in the buffer.

@@ -87,17 +87,17 @@ internal sealed class IncomingTransfer : ValueStream
     }
 
     /// <summary>
-    /// Reserves memory for a window of the body, and waits for its first bytes, of which it needs at most 256 KB.
+    /// Reserves memory for a window of the body, and waits until the first 256 KB have arrived. The consumer of an
+    /// ordinary page then never waits, and never sees a part of it.
     /// </summary>
     /// <param name="budget">The budget from which the memory is reserved.</param>
     /// <param name="timeout">The longest wait for the budget.</param>
-    /// <param name="firstBytes">The number of bytes to wait for.</param>
     /// <exception cref="PeerException">The budget had no space, or the transfer has failed.</exception>
-    public async ValueTask OpenAsync(MemoryBudget budget, TimeSpan timeout, long firstBytes)
+    public async ValueTask OpenAsync(MemoryBudget budget, TimeSpan timeout)
     {
         int window = GetWindow(budget);
         await AdmitAsync(budget, Math.Min(window, Length), window, timeout);
-        await WaitForAsync((int)Math.Min(firstBytes, MinWindowBytes), CancellationToken.None);
+        await WaitForAsync((int)Math.Min(Length, MinWindowBytes), CancellationToken.None);
     }
 
     /// <summary>Exempts the time until the next read from the budget's check for stalled transfers.</summary>

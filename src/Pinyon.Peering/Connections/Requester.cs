@@ -239,8 +239,7 @@ internal sealed class Requester
         _options.Limits.ThrowIfTooLong(transfer.Start, isStreamed: reply is not null);
         if (reply is not null)
         {
-            // The consumer of an ordinary page never waits, and never sees only a part of it.
-            await transfer.OpenAsync(budgets.RepliesReceived, budgetTimeout, firstBytes: transfer.Length);
+            await transfer.OpenAsync(budgets.RepliesReceived, budgetTimeout);
             return (reply, ProtocolError.None);
         }
 

@@ -26,9 +26,6 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
     /// <summary>The memory of a transfer's own objects, and of its first small chunk.</summary>
     private const int TransferOverheadBytes = 6 << 10;
 
-    /// <summary>A streamed request reserves its entry only after one part in this many has arrived.</summary>
-    private const int FirstBytesDivisor = 16;
-
     /// <summary>How long a message may wait for the message budget, if its request does not specify a time.</summary>
     private static readonly TimeSpan DefaultBudgetTimeout = TimeSpan.FromSeconds(5);
 
@@ -204,7 +201,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             context.Limits.ThrowIfTooLong(transfer.Start, isStreamed: request is not null);
             if (request is not null)
             {
-                await transfer.OpenAsync(budget, deadline.Remaining, transfer.Length / FirstBytesDivisor);
+                await transfer.OpenAsync(budget, deadline.Remaining);
                 transfer.AllowPause(); // The handler may wait for store memory, with a timeout of its own.
             }
             else
