@@ -1,6 +1,5 @@
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Values;
 
 namespace Pinyon.Operations;
 
