@@ -47,6 +47,22 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
+    public void Hot_keys_get_records_while_requests_have_borrowed_all_memory()
+    {
+        var parent = new MemoryBudget(1 << 20);
+        var memory = new MemoryBudget(256 << 10, parent: parent);
+        var requests = new MemoryBudget(1 << 20, parent: parent);
+        var table = new TrackingTable(memory, Locks, static () => 100_000);
+        requests.TryReserve(requests.FreeBytes).ShouldBeTrue();
+        int repeated = Fill(table, GrantReason.RepeatedRead);
+
+        Fill(table, GrantReason.HotKey);
+
+        table.Count.ShouldBeGreaterThan(repeated + 2000);
+        memory.UsedBytes.ShouldBeLessThanOrEqualTo(memory.MaxBytes);
+    }
+
+    [Fact]
     public void A_group_has_about_one_record_for_each_entry()
     {
         int entries = 0;

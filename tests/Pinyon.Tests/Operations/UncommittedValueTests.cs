@@ -47,10 +47,11 @@ public sealed class UncommittedValueTests
     {
         VirtualNode owner = cluster.GetOwner("k");
         await owner.GetGroup().SetAsync("k", Metadata with { Bytes = CreateValue(seed: 1), IsHot = true });
+        using UncommittedValue value = Receive(owner, "k", seed: 2);
         for (int i = 0; i < 3; i++) await ShouldHaveAsync(cluster, "k", seed: 1);
         cluster.Nodes.Sum(node => node.GetGroup().Statistics.NearCache.Hits).ShouldBeGreaterThan(0);
+        owner.GetGroup().Api.TryReserveValue("k", Metadata, Length).ShouldBeNull("the write will need a request");
 
-        using UncommittedValue value = Receive(owner, "k", seed: 2);
         await owner.GetGroup().Api.SetAsync("k", Metadata, value, default);
 
         await ShouldHaveAsync(cluster, "k", seed: 2);

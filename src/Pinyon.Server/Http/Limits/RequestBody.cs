@@ -31,7 +31,7 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     public int MaxBytes => maxBytes;
 
     /// <summary>Returns store memory for a buffer of the given size, or null. Null if the body is no value.</summary>
-    public Func<int, UncommittedValue?>? TryReserveValue { private get; init; }
+    public Func<int, UncommittedValue?>? TryReserveValue { private get; set; }
 
     /// <summary>The body if it is in the store, and otherwise null.</summary>
     public UncommittedValue? Value { get; private set; }
@@ -93,6 +93,8 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     /// </summary>
     public void GrowWithin(BudgetReservation wholeBody, int size)
     {
+        // Too few bytes have arrived to evict entries for the body.
+        TryReserveValue = null;
         Reservation = wholeBody;
         Resize(size);
         ReleaseGrowthBytes();

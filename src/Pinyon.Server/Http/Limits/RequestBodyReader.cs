@@ -217,6 +217,11 @@ internal sealed class RequestBodyReader(
                     for (; !rest.IsEmpty; rest = body.Append(rest))
                     {
                         if (!body.IsFull) continue;
+                        if (timer is not null && time.GetElapsedTime(startTimestamp) >= MaxTimeInStore)
+                        {
+                            body.TryReserveValue = null;
+                        }
+
                         int size = GetNextSize(length, body, unreadBytes: rest.Length + (socket?.Available ?? 0));
                         if (body.TryGrow(size, CountBytes(size, length))) continue;
 

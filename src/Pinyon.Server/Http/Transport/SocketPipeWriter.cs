@@ -44,7 +44,8 @@ internal sealed class SocketPipeWriter(
     /// <remarks>Flush before this call, and pass its result to <see cref="ReportSent"/>.</remarks>
     public int Send(in ReadOnlySequence<byte> bytes)
     {
-        Invariant.Assert(UnflushedBytes == 0, "Earlier bytes are flushed before later ones bypass the pipe.");
+        // Kestrel skips the flushes of an aborted response.
+        if (UnflushedBytes > 0) return 0;
         using (_lock.Enter())
         {
             if (_hasEnded || _isBlocked) return 0;

@@ -331,6 +331,9 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public bool MayGrant(GrantedReadLease lease, ulong keyHash) => _hotKeys.Contains(keyHash)
         || (_table.Count > 0 && _table.GetRecord(keyHash).IsRenewedFor(lease.HolderBit, _node.Time.Now));
 
+    /// <summary>Returns whether a write of one of this node's keys would have to invalidate a copy.</summary>
+    public bool IsCopied(ulong keyHash) => _table.Count > 0 && _table.GetHolders(keyHash, _node.Time.Now) != 0;
+
     /// <inheritdoc cref="TrackingTable.ExtendGrant"/>
     public long ExtendGrant(GrantedReadLease lease, in CacheKey key, long lifetime) =>
         _table.ExtendGrant(key.Hash, lease.HolderBit, lifetime, _node.Time.Now);

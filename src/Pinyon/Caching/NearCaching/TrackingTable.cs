@@ -115,7 +115,7 @@ internal sealed class TrackingTable : IDisposable
             if (Unsafe.IsNullRef(ref record))
             {
                 if (reason is GrantReason.None) return false;
-                if (!TryMakeSpace(stripe, GetLimit(reason), now))
+                if (!TryMakeSpace(stripe, reason, now))
                 {
                     Interlocked.Increment(ref _refusals);
                     return false;
@@ -347,15 +347,22 @@ internal sealed class TrackingTable : IDisposable
         && Count < Volatile.Read(ref _entries) + (limit / SurplusRecordsDivisor / BytesPerRecord);
 
     // Before it grows the stripe or refuses, it sweeps the stripe, but at most once per second.
-    private bool TryMakeSpace(Stripe stripe, long limit, long now)
+    private bool TryMakeSpace(Stripe stripe, GrantReason reason, long now)
     {
+        long limit = GetLimit(reason);
         bool needsSpace = stripe.IsFull || !IsWithin(limit);
         if (needsSpace && now - stripe.SweptAt >= TrackingRecord.RetentionMilliseconds) SweepLocked(stripe, now);
         if (_isDisposed || !IsWithin(limit)) return false;
         if (!stripe.IsFull) return true;
 
         long maxGrowth = (stripe.Records.Capacity + GrowthMargin) * BytesPerRecord;
-        if (!_memory.TryReserve(maxGrowth)) return false;
+        if (!_memory.TryReserve(maxGrowth))
+        {
+            // Requests have borrowed the memory. An overloaded owner needs the copies of its hot keys most.
+            if (reason is not GrantReason.HotKey || _memory.UsedBytes + maxGrowth > limit) return false;
+            _memory.Reserve(maxGrowth);
+        }
+
         Resize(stripe, stripe.Records.Count + 1, reservedBytes: maxGrowth);
         return true;
     }

@@ -178,11 +178,12 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         return true;
     }
 
-    /// <summary>Reserves the entry for a large string, if this node serves the key and has memory to spare.</summary>
-    public UncommittedValue? TryReserve(in PeerItem item, int length) =>
-        length > MaxCopiedLength && IsOpen && Serves(WithSlot(item.Key).Slot)
-            ? group.ValueReceiver.TryReserve(item, length)
-            : null;
+    /// <summary>Reserves the entry for a large string, if this node could commit it now and has spare memory.</summary>
+    public UncommittedValue? TryReserve(in PeerItem item, int length)
+    {
+        if (length <= MaxCopiedLength || !IsOpen || !Serves(WithSlot(item.Key).Slot)) return null;
+        return group.NearCache?.IsCopied(item.Key.Hash) is true ? null : group.ValueReceiver.TryReserve(item, length);
+    }
 
     /// <summary>
     /// Starts a set, delete or update of a string that has to await nothing but the key's replicas. The value of a set

@@ -161,6 +161,26 @@ public sealed class RequestBodyReaderTests
         next.Bytes.Span.Overlaps(borrowed.Span).ShouldBeFalse();
     }
 
+    [Theory]
+    [InlineData(8 << 20, true)]
+    [InlineData(32 << 10, false)]
+    public async Task The_store_is_offered_a_body_only_for_bytes_that_have_arrived(int budget, bool isOffered)
+    {
+        const int Length = 1 << 20;
+        var bodies = new RequestBodyReader(Length, budget, new FakeTimeProvider());
+        List<int> sizes = [];
+
+        using RequestBody body = await bodies.ReadUpToAsync(
+            Request(new byte[Length], announced: true), Length, yieldsWhenStalled: false, size =>
+            {
+                sizes.Add(size);
+                return null;
+            });
+
+        // With little memory, the whole length is reserved after the first few bytes.
+        sizes.Contains(Length).ShouldBe(isOffered);
+    }
+
     [Fact]
     public async Task A_medium_body_also_reserves_its_copies_for_the_owner_and_the_replica()
     {
