@@ -105,11 +105,12 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
                 if (group.Loader is { HasCallers: true }) yield return $"{node.Self.Name} loads for {group.Name}";
             }
 
+            // The records of copies belong to no call, and stay for as long as an L1 cache keeps its objects.
             MessageBudgets messages = node.Budgets;
             MemoryBudget[] budgets =
             [
                 messages.UrgentRequests, messages.RequestsReceived, messages.RepliesSent, messages.RepliesReceived,
-                messages.Reassembly, .. GetParts(node.Api.RequestMemory),
+                messages.Reassembly, .. GetParts(node.Api.RequestMemory).Except([node.TrackingMemory]),
             ];
             foreach ((int index, MemoryBudget budget) in budgets.Index().Where(each => each.Item.UsedBytes != 0))
             {
