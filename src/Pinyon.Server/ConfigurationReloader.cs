@@ -35,12 +35,17 @@ internal sealed partial class ConfigurationReloader(
     /// <summary>The <see cref="GetFingerprint"/> of each path that the configuration named at its last read.</summary>
     private readonly Dictionary<string, string> _namedPaths = new(StringComparer.Ordinal);
 
+    /// <summary>The configuration's files, and <c>appsettings.json</c>, which a reload can add.</summary>
+    private readonly string[] _paths =
+        [.. running.Files.Union([Path.Combine(running.Input.Directory, SettingSources.DefaultFile)])];
+
     private FileReloader<ConfigurationReloader>? _files;
     private volatile string? _pendingRestart;
     private volatile string? _problem;
     private byte[][] _settledFingerprints = [];
     private string[] _appliedFingerprints = [];
     private IReadOnlyList<ConfiguredGroup> _appliedGroups = running.Groups;
+    private bool _usesFiles = running.Files.Count > 0;
     private bool _isRequested;
     private bool _haveFilesChanged;
 
@@ -56,7 +61,7 @@ internal sealed partial class ConfigurationReloader(
     public Task StartAsync(CancellationToken cancellationToken)
     {
         // The first read counts as a change too, because the files may have changed while the node was starting.
-        _files = new([.. running.Files], ReadFile, MarkChanged, NullLogger.Instance, time)
+        _files = new([.. _paths], ReadFile, MarkChanged, NullLogger.Instance, time)
         {
             OnPolled = _ => Poll(),
         };
@@ -74,9 +79,10 @@ internal sealed partial class ConfigurationReloader(
     // An unreadable file counts as changed. The configuration's reader then reports the reason.
     private static byte[] ReadFile(string path) => Encoding.UTF8.GetBytes(GetFingerprint(path));
 
-    // The error for a directory differs from the one for a missing path.
+    // A directory and an unreadable file have their errors as fingerprints.
     private static string GetFingerprint(string path)
     {
+        if (!Path.Exists(path)) return "";
         Parsed<byte[]> file = SmallFile.Read(path);
         return file.IsValid ? Convert.ToHexString(SHA256.HashData(file.Value)) : file.Errors[0];
     }
@@ -84,16 +90,16 @@ internal sealed partial class ConfigurationReloader(
     private ConfigurationReloader MarkChanged(byte[][] fingerprints)
     {
         _settledFingerprints = fingerprints;
-        _haveFilesChanged = running.Files.Count > 0;
+        _haveFilesChanged = _usesFiles;
         return this;
     }
 
     private bool AreFilesSettled() =>
-        running.Files.Zip(_settledFingerprints).All(file => ReadFile(file.First).AsSpan().SequenceEqual(file.Second));
+        _paths.Zip(_settledFingerprints).All(file => ReadFile(file.First).AsSpan().SequenceEqual(file.Second));
 
-    private string[] GetFingerprints() => [.. running.Files.Select(GetFingerprint)];
+    private string[] GetFingerprints() => [.. _paths.Select(GetFingerprint)];
 
-    private bool AreFilesApplied() => GetFingerprints().SequenceEqual(_appliedFingerprints);
+    private bool AreFilesApplied() => !_usesFiles || GetFingerprints().SequenceEqual(_appliedFingerprints);
 
     private void Poll()
     {
@@ -163,6 +169,7 @@ internal sealed partial class ConfigurationReloader(
         foreach (GroupOptions group in next.Node.Groups) Apply(next, group.Clone(), applied, pending);
         _appliedFingerprints = fingerprints;
         _appliedGroups = next.Groups;
+        _usesFiles |= next.Files.Count > 0;
 
         bool isNews = applied.Count > 0 || isRequested || _problem is not null;
         _problem = null;

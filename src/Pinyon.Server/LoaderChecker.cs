@@ -57,6 +57,7 @@ internal sealed partial class LoaderChecker(
         if (group.Loader is null) return new CheckResult(group.Name, Succeeded: true, "It has no loader.");
 
         LoadResult result = await LoadAsync(group, setting.CheckKey, time, cancellationToken);
+        string rules = ResponseRuleReader.Describe(setting.Reader);
         return new CheckResult(
             group.Name,
             result.Status is LoadStatus.Found or LoadStatus.NotFound,
@@ -67,7 +68,7 @@ internal sealed partial class LoaderChecker(
                 LoadStatus.TimedOut =>
                     $"No response within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
                 _ => result.Message,
-            },
+            } + (rules is "" ? "" : $" Options: {rules}"),
             result.Tags is [TagList.Any]
                 ? "The value is not cached, because its tags are malformed, too long or too many."
                 : groups.FindQuirks(group.Name)?.Note);

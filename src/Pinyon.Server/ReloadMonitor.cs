@@ -14,6 +14,7 @@ internal sealed class ReloadMonitor(
     TokenAuthenticator tokens,
     PeeringOptions peering,
     ServerGroups groups,
+    PinyonNode node,
     ConfigurationReloader configuration,
     HttpsCertificateProvider? certificate = null,
     IMembershipProvider? membership = null)
@@ -21,7 +22,7 @@ internal sealed class ReloadMonitor(
     public IEnumerable<HealthProblem> Problems => Messages.OfType<string>()
         .Select(message => new HealthProblem(HealthProblem.UnusableFile, message))
         .Concat(configuration.PendingRestart is { } restart ? [new(HealthProblem.NeedsRestart, restart)] : [])
-        .Concat(groups.Problems);
+        .Concat(groups.FindProblems(node));
 
     private string?[] Messages =>
     [

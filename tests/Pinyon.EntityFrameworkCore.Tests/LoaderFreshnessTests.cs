@@ -103,6 +103,25 @@ public sealed class LoaderFreshnessTests
         (await late, await ReadAsync(shop, "typed")).ShouldBe((7, 7));
     }
 
+    [Theory]
+    [InlineData("typed")]
+    [InlineData("bytes")]
+    public async Task A_nested_load_that_a_commit_overtakes_is_not_stored_and_causes_no_notice(string route)
+    {
+        await using Shop shop = await StartAsync();
+        TaskCompletionSource queried = new(), committed = new();
+        _afterQuery = () => queried.TrySetResult() ? committed.Task : Task.CompletedTask;
+        ValueTask<int> early = ReadCountedAsync(shop, route, id: 1);
+        await queried.Task;
+
+        await using (ShopContext db = shop.Open()) await SetPriceAsync(db, id: 1, cents: 7);
+        committed.SetResult();
+        await early;
+
+        (await ReadCountedAsync(shop, route, id: 1)).ShouldBe(7);
+        shop.Get<DependencyReporter>().Counts.ShouldNotContain(each => each.Key.Cause == "loader_group");
+    }
+
     [Fact]
     public async Task A_group_can_opt_out()
     {

@@ -71,6 +71,12 @@ internal static partial class GroupListParser
             return new([], ["has a comma in a URL's query; write it as %2C, or add a space if another group follows"]);
         }
 
+        if (CommaInList().IsMatch(text)) return new([], ["has a comma in an option's list; use spaces instead"]);
+        if (SecondOverrideLevel().IsMatch(text))
+        {
+            return new([], ["has a list in override-cache-headers; give one level, which includes the earlier ones"]);
+        }
+
         var groups = ListOf<SettingNode>(text, entry =>
         {
             string[][] pairs = [.. entry.Split(';').Select(pair => pair.Split('=', 2, StringSplitOptions.TrimEntries))];
@@ -109,4 +115,19 @@ internal static partial class GroupListParser
     /// <summary>Matches a comma after a query, unless a space or a group with an origin follows.</summary>
     [GeneratedRegex(@"://[^;,?]*\?[^;,]*,(?!\s|[^;,=&]+=\w+:)", RegexOptions.None, 1000)]
     private static partial Regex CommaInQuery();
+
+    /// <summary>Matches a list option whose next item would be taken for the name of a group.</summary>
+    [GeneratedRegex(
+        @";\s*(?:not[-_]?found[-_]?statuses\s*=[^;,]*,\s*4\d\d(?![^\s;,])"
+        + @"|redirect[-_]?targets\s*=[^;,]*,\s*(?:/|https?://))",
+        RegexOptions.IgnoreCase,
+        1000)]
+    private static partial Regex CommaInList();
+
+    /// <summary>Matches two levels. After <c>on</c> or <c>off</c>, the word is a group's name, as in 0.3.0.</summary>
+    [GeneratedRegex(
+        @"cache[-_]?headers\s*=\s*(?:private|no-?store)\s*,\s*(?:private|no-?store)\s*(?![^;,])",
+        RegexOptions.IgnoreCase,
+        1000)]
+    private static partial Regex SecondOverrideLevel();
 }

@@ -12,6 +12,9 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
     private readonly Lock _lock = new();
     private readonly List<byte[]> _cachedKeys = [];
 
+    /// <summary>Reads a key. Returns the failure, or null after it has counted another outcome.</summary>
+    private delegate Task<Failure?> Attempt(byte[] key, CancellationToken cancellationToken);
+
     public WarmSummary Summary { get; private set; } = new();
 
     /// <summary>Reads one key, and repeats the read while the origin is overloaded, up to the timeout.</summary>
@@ -19,8 +22,20 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
     public async ValueTask WarmAsync(byte[] key, CancellationToken cancellationToken)
     {
         await pacer.WaitAsync(cancellationToken);
+        await RepeatAsync(key, TryLoadAsync, cancellationToken);
+    }
+
+    /// <summary>Counts the cached keys that have been evicted or have expired since. Loads none of them.</summary>
+    public Task VerifyAsync(ParallelOptions options) => Parallel.ForEachAsync(_cachedKeys, options, (key, token) =>
+    {
+        Count(sum => sum with { Cached = sum.Cached - 1 });
+        return RepeatAsync(key, TryVerifyAsync, token);
+    });
+
+    private async ValueTask RepeatAsync(byte[] key, Attempt attempt, CancellationToken cancellationToken)
+    {
         long start = time.GetTimestamp();
-        while (await TryReadAsync(key, cancellationToken) is { } failure)
+        while (await TryAsync(attempt, key, cancellationToken) is { } failure)
         {
             pacer.RecordFailure(failure.IsOverload);
             TimeSpan remaining = client.Timeout - time.GetElapsedTime(start);
@@ -43,20 +58,31 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
         pacer.RecordSuccess();
     }
 
-    /// <summary>Counts the cached keys that have been evicted or have expired since. Loads none of them.</summary>
-    public Task VerifyAsync(ParallelOptions options) => Parallel.ForEachAsync(_cachedKeys, options, VerifyKeyAsync);
-
-    private async ValueTask VerifyKeyAsync(byte[] key, CancellationToken cancellationToken)
+    private static async Task<Failure?> TryAsync(Attempt attempt, byte[] key, CancellationToken cancellationToken)
     {
-        if (await IsServedWithoutLoadAsync(CreateRead(key), cancellationToken)) return;
-        Count(sum => sum with { Cached = sum.Cached - 1, Dropped = sum.Dropped + 1 });
+        try
+        {
+            return await attempt(key, cancellationToken);
+        }
+        catch (NodeException exception) when (exception.Code is not null && exception.Status is 409 or 413 or >= 500)
+        {
+            // The client has already repeated a request that the cluster was too busy for.
+            bool isOverload = exception.Status is 503 or 504 || OriginErrors.IsOverload(exception.Message);
+            return new Failure(exception.Message, isOverload);
+        }
+    }
+
+    private async Task<Failure?> TryVerifyAsync(byte[] key, CancellationToken cancellationToken)
+    {
+        bool isCached = await IsServedWithoutLoadAsync(CreateRead(key), cancellationToken);
+        Count(sum => isCached ? sum with { Cached = sum.Cached + 1 } : sum with { Dropped = sum.Dropped + 1 });
+        return null;
     }
 
     // A HEAD request would load the key too, but its error would have no body that names the cause.
     private NodeRequest CreateRead(byte[] key) => new(HttpMethod.Get, ApiPath.Key(group, key)) { Range = "bytes=0-0" };
 
-    /// <summary>Returns the failure, or null after it has counted another outcome.</summary>
-    private async Task<Failure?> TryReadAsync(byte[] key, CancellationToken cancellationToken)
+    private async Task<Failure?> TryLoadAsync(byte[] key, CancellationToken cancellationToken)
     {
         NodeRequest request = CreateRead(key);
         try
@@ -78,12 +104,6 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
         {
             string name = SafeText.EscapeQuotedKey(key);
             Count(sum => sum with { NotFound = sum.NotFound + 1, FirstNotFound = sum.FirstNotFound ?? name });
-        }
-        catch (NodeException exception) when (exception.Code is not null && exception.Status is 409 or 413 or >= 500)
-        {
-            // The client has already repeated a request that the cluster was too busy for.
-            bool isOverload = exception.Status is 503 or 504 || OriginErrors.IsOverload(exception.Message);
-            return new Failure(exception.Message, isOverload);
         }
 
         return null;

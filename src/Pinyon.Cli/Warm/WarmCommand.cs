@@ -50,14 +50,17 @@ internal sealed class WarmCommand : CliCommand
             MaxDegreeOfParallelism = context.Arguments.GetValue(_concurrency) ?? DefaultConcurrency,
             CancellationToken = cancellationToken,
         };
+        bool isVerified = false;
         try
         {
             await ProgressDisplay.RunAsync(context.Terminal, context.Time, GetProgress, WarmAllAsync);
+            isVerified = true;
         }
         finally
         {
             // After an interruption or an error, the summary says how far the command has come.
             if (warmer.Summary.Total > 0 || keys.Count == 0) Report(context, warmer.Summary, keys.Count);
+            if (!isVerified && warmer.Summary.Cached > 0) context.Terminal.Warn("The cached keys were not verified.");
         }
 
         if (warmer.Summary.Uncacheable > 0)

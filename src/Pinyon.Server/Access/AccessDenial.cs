@@ -9,6 +9,9 @@ internal sealed record AccessDenial(int Status, string? Challenge, string Messag
     public static AccessDenial UnknownToken { get; } =
         new(StatusCodes.Status401Unauthorized, "Bearer error=\"invalid_token\"", "The token is not valid.");
 
+    public static AccessDenial UnknownPassword { get; } =
+        UnknownToken with { Message = "The password is no valid token. Send the token as the password, not the user." };
+
     public static AccessDenial UnusableTokenFile { get; } = new(
         StatusCodes.Status401Unauthorized,
         "Bearer",

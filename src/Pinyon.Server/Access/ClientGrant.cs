@@ -39,6 +39,9 @@ internal sealed class ClientGrant
     /// <summary>The empty grant of a client whose token is not in the token file.</summary>
     public static ClientGrant UnknownToken { get; } = new([]) { Denial = AccessDenial.UnknownToken };
 
+    /// <summary>The empty grant of a client whose password for Basic authentication is no token.</summary>
+    public static ClientGrant UnknownPassword { get; } = new([]) { Denial = AccessDenial.UnknownPassword };
+
     /// <summary>The empty grant of every HTTP and gRPC client while the token file cannot be used.</summary>
     public static ClientGrant UnusableTokenFile { get; } = new([]) { Denial = AccessDenial.UnusableTokenFile };
 

@@ -83,8 +83,9 @@ internal sealed partial class TokenAuthenticator : IDisposable
         if (IsEnabled && IsBasicFromBrowser(headers)) return ClientGrant.BasicFromBrowser;
 
         ClientGrant grant = Authenticate(headers.Authorization);
-        if (grant == ClientGrant.UnknownToken) WrongTokens?.Report(protocol, connection.RemoteIpAddress);
-        return grant;
+        if (grant != ClientGrant.UnknownToken) return grant;
+        WrongTokens?.Report(protocol, connection.RemoteIpAddress);
+        return GetCredentials(headers.Authorization, BasicScheme) is null ? grant : ClientGrant.UnknownPassword;
     }
 
     /// <summary>Returns the permissions of a request, which are empty if its token is missing or unknown.</summary>

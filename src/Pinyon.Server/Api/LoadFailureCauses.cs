@@ -10,9 +10,16 @@ namespace Pinyon.Server.Api;
 /// </remarks>
 internal static partial class LoadFailureCauses
 {
-    /// <summary>Returns a sentence that names the cause, or null if the message has no known one.</summary>
-    public static string? Find(string message) =>
-        KnownCause().Match(message) is { Success: true } cause ? $"{cause.Value}." : null;
+    /// <summary>Returns the cause and the settings that can help, or null if the message has no known cause.</summary>
+    public static string? Find(string message)
+    {
+        if (KnownCause().Match(message) is not { Success: true } cause) return null;
+        string settings = string.Join(" or ", KnownSetting().Matches(message).Select(setting => setting.Value));
+        return settings is "" ? $"{cause.Value}." : $"{cause.Value}. The group may need {settings}.";
+    }
+
+    [GeneratedRegex("the final URL in From|redirect-targets|content-encoding=(?:keep|decode)", RegexOptions.None, 1000)]
+    private static partial Regex KnownSetting();
 
     [GeneratedRegex(
         "^(?:The origin responded with [0-9]{3}[A-Za-z -]{0,40}"
@@ -20,7 +27,8 @@ internal static partial class LoadFailureCauses
         + "|(?:The origin's response|The query's value) has more than [0-9]+ bytes \\(max-value-size\\)"
         + "|The file has [0-9]+ bytes, more than the [0-9]+ allowed"
         + "|The origin's response (?:ended early|cannot be decompressed|stays encoded \\(content-encoding\\))"
-        + "|The origin redirected|The request to the origin failed|TLS with the origin failed"
+        + "|The origin redirected(?: temporarily to what may be its login page)?"
+        + "|The request to the origin failed|TLS with the origin failed"
         + "|The database cannot be opened|The query failed|The query returned more than one row)",
         RegexOptions.None,
         10_000)]

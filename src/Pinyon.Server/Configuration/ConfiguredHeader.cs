@@ -63,7 +63,7 @@ internal sealed partial class ConfiguredHeader
     /// <summary>Returns the header with the current text of its secret.</summary>
     public OriginHeader Resolve()
     {
-        bool hasCredentialName = CredentialName().IsMatch(_name);
+        bool hasCredentialName = HttpLoaderOptions.CredentialName().IsMatch(_name);
         return new(_name, _prefix + Secret?.Text + _suffix, Secret is not null || hasCredentialName)
         {
             Identity = hasCredentialName ? null : $"{_name.ToLowerInvariant()}: {_template}",
@@ -119,8 +119,4 @@ internal sealed partial class ConfiguredHeader
         RegexOptions.IgnoreCase,
         1000)]
     private static partial Regex ReservedName();
-
-    /// <summary>Matches the headers that count as credentials even if the configuration has their value.</summary>
-    [GeneratedRegex("auth|cookie|key|password|secret|signature|token", RegexOptions.IgnoreCase, 1000)]
-    private static partial Regex CredentialName();
 }

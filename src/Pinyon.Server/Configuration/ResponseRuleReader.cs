@@ -8,6 +8,9 @@ namespace Pinyon.Server.Configuration;
 /// <summary>Reads the <see cref="ResponseRules"/> from a group's configuration section.</summary>
 internal static class ResponseRuleReader
 {
+    private static readonly string[] Keys =
+        ["OverrideCacheHeaders", "CdnMaxAge", "NotFoundStatuses", "RedirectTargets", "ContentEncoding"];
+
     /// <summary>Returns the rules, and reports the invalid settings to <paramref name="reader"/>.</summary>
     /// <param name="reader">The reader of the group's section.</param>
     /// <param name="origin">The group's web origin, or null if it has none, or an invalid one.</param>
@@ -30,12 +33,18 @@ internal static class ResponseRuleReader
         if (rules.ContentEncoding is not null) yield return "ContentEncoding";
     }
 
+    /// <summary>Returns the settings that are given, as in the list form of <c>--groups</c>.</summary>
+    public static string Describe(SettingReader reader) => string.Join(';', Keys
+        .Where(key => reader.Find(key) is { Value.Length: > 0 })
+        .Select(key => $"{GroupListParser.GetOptionName(key)}={reader.Find(key)!.Value!.Replace(',', ' ')}"));
+
     private static T? Read<T>(SettingReader reader, string key, Func<string, Parsed<T>> parse)
         where T : struct => reader.TryRead(key, parse, out T value) ? value : null;
 
     // Spaces separate the items too, because a comma ends a group in the list form of --groups.
     private static T[] ReadList<T>(SettingReader reader, string key, Func<string, Parsed<T>> parseItem)
     {
+        if (reader.Find(key) is { Value: "" } bare) reader.Reject(bare, "needs a value");
         reader.FlattenList(key);
         return reader.TryRead(key, Parse, out T[]? list) ? list : [];
 

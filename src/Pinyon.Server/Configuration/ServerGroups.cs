@@ -37,7 +37,8 @@ internal sealed class ServerGroups : IDisposable
     public IReadOnlyList<GroupOptions> All { get; }
 
     /// <summary>Unusable credential files, the quirks of web origins, and a lack of file descriptors.</summary>
-    public IEnumerable<HealthProblem> Problems => _origins.SelectMany(each => FindProblems(each.Key, each.Value))
+    public IEnumerable<HealthProblem> FindProblems(PinyonNode node) => _origins
+        .SelectMany(each => FindProblems(node, each.Key, each.Value))
         .Concat(_descriptors.WasShortWithin(TimeSpan.FromMinutes(1)) ? [DescriptorShortage] : []);
 
     /// <summary>Creates or changes the origin of a group, if it has one. Calls must not overlap.</summary>
@@ -98,9 +99,10 @@ internal sealed class ServerGroups : IDisposable
         foreach (GroupOrigin origin in _origins.Values) origin.Dispose();
     }
 
-    private IEnumerable<HealthProblem> FindProblems(string group, GroupOrigin origin)
+    private IEnumerable<HealthProblem> FindProblems(PinyonNode node, string group, GroupOrigin origin)
     {
-        IEnumerable<HealthProblem> quirks = FindQuirks(group)?.FindProblems() ?? [];
+        IEnumerable<HealthProblem> quirks =
+            FindQuirks(group)?.FindProblems(() => node.Api.Groups.Open(group)?.Statistics.Entries ?? 0) ?? [];
         return origin.FileProblem is { } file ? quirks.Prepend(new(HealthProblem.UnusableFile, file)) : quirks;
     }
 }

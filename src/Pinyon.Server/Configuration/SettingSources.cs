@@ -14,7 +14,7 @@ namespace Pinyon.Server.Configuration;
 /// </remarks>
 internal sealed class SettingSources
 {
-    private const string DefaultFile = "appsettings.json";
+    public const string DefaultFile = "appsettings.json";
     private const string TokensKey = "Tokens";
 
     /// <summary>The prefixes of variables. As in .NET, a colon and two underscores both separate keys.</summary>

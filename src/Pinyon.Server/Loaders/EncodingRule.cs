@@ -16,7 +16,7 @@ internal sealed class EncodingRule(EncodedBodyHandling? handling)
     private volatile bool _asksForIdentity = handling is not null;
 
     /// <summary>The failure for a response that <see cref="IsAmbiguous"/> despite <c>identity</c>.</summary>
-    public static LoadResult StaysEncoded { get; } = LoadResult.Failed(
+    public static LoadResult StaysEncoded { get; } = StatusRule.NeedsOption(
         "The origin's response stays encoded (content-encoding), and has no-transform. Set content-encoding=keep to "
         + "store its bytes as they are, or content-encoding=decode to decompress them.");
 

@@ -70,7 +70,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
                 // Each read opens the file again, because RandomAccess ignores the offset of a non-blocking handle.
                 cancellationToken.ThrowIfCancellationRequested();
                 using SafeFileHandle? file = TryOpen(path);
-                if (file is null || HiddenFiles.Contains(file))
+                if (file is null || HiddenFiles.Contains(file, path))
                 {
                     missing = path;
                     continue;
@@ -78,9 +78,8 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
 
                 // A file that was replaced since it was opened can be the previous version of a hidden file.
                 string? current = FilePathResolver.Resolve(_directory, key);
-                if (current is null || !NamedFileSet.IsSameFile(file, current)) continue;
-
-                if (TryLoad(file, validator, cancellationToken) is { } result) return result;
+                bool isCurrent = current is not null && NamedFileSet.IsSameFile(file, current);
+                if (isCurrent && TryLoad(file, validator, cancellationToken) is { } result) return result;
                 if (++reads == MaxReads) return LoadResult.Failed(BeingWritten);
             }
 

@@ -34,6 +34,14 @@ internal static class FilePathResolver
         return path;
     }
 
+    /// <summary>Returns true if following the links of a path yields a result of <see cref="Resolve"/>.</summary>
+    public static bool LeadsTo(string path, string resolvedPath)
+    {
+        int links = 0;
+        StringComparer names = OperatingSystem.IsLinux() ? StringComparer.Ordinal : StringComparer.OrdinalIgnoreCase;
+        return File.Exists(path) && names.Equals(Follow(Environment.CurrentDirectory, path, ref links), resolvedPath);
+    }
+
     // Resolves a path as the operating system would, starting in a directory whose own path has no links. A ".." must
     // be applied after the links before it, so Path.GetFullPath and ResolveLinkTarget cannot do this.
     private static string? Follow(string directory, string path, ref int links)

@@ -64,7 +64,8 @@ internal sealed class HttpLoader : IOriginLoader
         _log = log;
         _time = time;
         _pauses = new RetryPauseTable(time);
-        _redirects = new RedirectPolicy(_origin, options.Rules.RedirectTargets, options.HasCredentials);
+        bool hasCredentials = options.HasCredentials || options.HasCredentialsInUrl;
+        _redirects = new RedirectPolicy(_origin, options.Rules.RedirectTargets, hasCredentials);
         _encoding = new EncodingRule(options.Rules.ContentEncoding);
         _proxy = options.AllowsProxy
             ? HttpClient.DefaultProxy
@@ -151,7 +152,8 @@ internal sealed class HttpLoader : IOriginLoader
         }
         catch (InvalidDataException exception)
         {
-            return LoadResult.Failed($"The origin's response cannot be decompressed: {exception.Message}");
+            return StatusRule.NeedsOption($"The origin's response cannot be decompressed: {exception.Message} "
+                + "Set content-encoding=keep to store its bytes as they are.");
         }
         catch (IOException exception)
         {

@@ -1,11 +1,12 @@
 using System.Security.Cryptography.X509Certificates;
+using System.Text.RegularExpressions;
 
 namespace Pinyon.Server.Loaders;
 
 /// <summary>The settings of a group's HTTP loader.</summary>
 /// <param name="Url">The URL template that maps a key to the URL of its value.</param>
 /// <param name="MaxBytes">The maximum size of a response body in bytes, after decompression.</param>
-internal sealed record HttpLoaderOptions(OriginUrlTemplate Url, long MaxBytes)
+internal sealed partial record HttpLoaderOptions(OriginUrlTemplate Url, long MaxBytes)
 {
     /// <summary>The headers of every request to the origin. Another host gets none of them.</summary>
     public IReadOnlyList<OriginHeader> Headers { get; init; } = [];
@@ -15,10 +16,17 @@ internal sealed record HttpLoaderOptions(OriginUrlTemplate Url, long MaxBytes)
 
     public ResponseRules Rules { get; init; } = new();
 
+    /// <summary>Whether a header is a credential.</summary>
     public bool HasCredentials => Headers.Any(header => header.IsCredential);
+
+    public bool HasCredentialsInUrl => Url.FixedParameterNames.Any(name => CredentialName().IsMatch(name));
 
     /// <summary>Whether the origin may be reached through a proxy, which could read unencrypted credentials.</summary>
     public bool AllowsProxy => Url.UsesTls || !HasCredentials;
+
+    /// <summary>Matches the names of the headers and query parameters whose literal values are credentials.</summary>
+    [GeneratedRegex("auth|cookie|key|password|secret|signature|token", RegexOptions.IgnoreCase, 1000)]
+    public static partial Regex CredentialName();
 }
 
 /// <summary>A request header. This is not a record, because a record's <c>ToString</c> would print the value.</summary>

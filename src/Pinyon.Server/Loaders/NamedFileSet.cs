@@ -16,8 +16,11 @@ internal sealed class NamedFileSet
     public void Add(params IEnumerable<string> paths) =>
         ImmutableInterlocked.Update(ref _paths, known => known.Union(paths));
 
-    /// <summary>Returns true if one of the paths leads to an open file now.</summary>
-    public bool Contains(SafeFileHandle file) => Volatile.Read(ref _paths).Any(path => IsSameFile(file, path));
+    /// <summary>Returns true if one of the paths leads to an open file, or to its place, now.</summary>
+    /// <param name="file">The open file.</param>
+    /// <param name="resolvedPath">The file's path without links, which no write or replacement changes.</param>
+    public bool Contains(SafeFileHandle file, string resolvedPath) => Volatile.Read(ref _paths)
+        .Any(path => IsSameFile(file, path) || FilePathResolver.LeadsTo(path, resolvedPath));
 
     /// <summary>Returns true if a path, whose links are followed, leads to an open file.</summary>
     public static bool IsSameFile(SafeFileHandle file, string path)

@@ -57,6 +57,13 @@ internal sealed partial class OriginUrlTemplate
 
     public bool UsesTls => _server.Scheme is "https";
 
+    /// <summary>The names of the query's parameters that contain no part of the key.</summary>
+    public IEnumerable<string> FixedParameterNames =>
+        (_prefix + string.Concat(_variables.Select(each => $"{{}}{each.Suffix}"))).Split('?', 2).Skip(1)
+            .SelectMany(query => query.Split('&'))
+            .Where(parameter => !parameter.Contains('{'))
+            .Select(parameter => parameter.Split('=')[0]);
+
     /// <summary>Differs between templates that map a key to different URLs.</summary>
     public string Identity => $"{_keys.Identity} {Server}{_prefix}"
         + string.Concat(_variables.Select(each => $"{{{(each.KeepsSlashes ? "+" : "")}{each.Part}}}{each.Suffix}"));
@@ -192,8 +199,14 @@ internal sealed partial class OriginUrlTemplate
     [GeneratedRegex(@"^(?<server>https?://[^/\\?#@{]+)(?<target>/[^#]*)", RegexOptions.IgnoreCase, 1000)]
     private static partial Regex ValidUrl();
 
-    /// <summary>Matches an optional operator and a list of names with optional modifiers, in braces.</summary>
-    [GeneratedRegex(@"\{(?<operator>[+#./;?&*])?(?:(?<name>\w+)(?::\w+|\*)?(?:,|(?=\})))+\}", RegexOptions.None, 1000)]
+    /// <summary>
+    /// Matches a list of names with optional modifiers, in braces. After an operator, the list may also have spaces,
+    /// dots and hyphens.
+    /// </summary>
+    [GeneratedRegex(
+        @"\{(?:(?<operator>[+#./;?&*]) *\w[\w .,:*%-]*|(?:(?<name>\w+)(?::\w+|\*)?(?:,|(?=\})))+)\}",
+        RegexOptions.None,
+        1000)]
     private static partial Regex Expression();
 
     /// <summary>

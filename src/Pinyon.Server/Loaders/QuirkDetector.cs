@@ -17,24 +17,36 @@ internal sealed class QuirkDetector(ResponseRules rules, GroupOptions group, Tim
 
     private static readonly TimeSpan DeniedQuietTime = TimeSpan.FromMinutes(1);
 
-    // Concurrent loads may lose an update, which only delays the report.
-    private volatile History _history = new(Latest: null, Count: 0, CachedAt: null);
-    private volatile bool _ignoresOwnETags;
+    /// <summary>How long a quirk is reported after the last load that has shown it.</summary>
+    private static readonly TimeSpan ReportLifetime = TimeSpan.FromMinutes(10);
+
+    /// <summary>The group's lifetime applies instead, so this is a note, but never a health problem.</summary>
+    private static readonly Quirk CdnLifetime = new(
+        HealthProblem.OriginQuirk, "has a lifetime only for CDNs, which cdn-max-age=on uses.", int.MaxValue, default);
+
+    private readonly OrderedLock _lock = new();
+    private readonly long _startedAt = time.GetTimestamp();
+    private volatile History _history = new();
 
     /// <summary>A sentence about the quirk of the latest load, or null.</summary>
     public string? Note => _history.Latest is { } quirk ? $"The origin {quirk.Text}" : null;
 
+    private TimeSpan Now => time.GetElapsedTime(_startedAt);
+
     /// <summary>The quirks that have affected enough loads to be health problems.</summary>
-    public IEnumerable<HealthProblem> FindProblems()
+    /// <param name="countEntries">Returns the number of the group's entries on this node.</param>
+    public IEnumerable<HealthProblem> FindProblems(Func<long> countEntries)
     {
         string subject = $"The origin of the group '{group.Name}'";
         History history = _history;
-        if (history.Latest is { } quirk && history.Count >= quirk.MinLoads && IsReported(quirk, history.CachedAt))
+
+        // Further entries are values from before this loader, from other members, or from writes.
+        if (history.Latest is { } quirk && IsReported(quirk, history) && countEntries() <= history.UselessEntries)
         {
             yield return new HealthProblem(quirk.Code, $"{subject} {quirk.Text}");
         }
 
-        if (!_ignoresOwnETags) yield break;
+        if (!IsRecent(history.ETagIgnoredAt)) yield break;
         yield return new HealthProblem(
             HealthProblem.OriginQuirk,
             $"{subject} sends unchanged values again instead of 304, because it alters the ETags of compressed "
@@ -48,16 +60,28 @@ internal sealed class QuirkDetector(ResponseRules rules, GroupOptions group, Tim
     /// <param name="result">The result, with <paramref name="freshness"/> applied.</param>
     public void Record(HttpResponseMessage response, HttpValidator? sent, Freshness freshness, LoadResult result)
     {
-        if (sent is not null && rules.ContentEncoding is null) _ignoresOwnETags = sent.IsIgnoredBy(response);
-
         int status = (int)response.StatusCode;
         bool isMissing = result.Status is LoadStatus.NotFound;
-        if (isMissing && status is 404 or 410) return;
-
+        bool ignoresETag = rules.ContentEncoding is null && sent?.IsIgnoredBy(response) is true;
         Quirk? quirk = isMissing ? DescribeDenial(status) : FindCachingQuirk(response, freshness, result);
-        History before = _history;
-        int count = before.Latest?.Code == quirk?.Code ? Math.Min(before.Count + 1, MinDeniedLoads) : 1;
-        _history = new History(quirk, count, quirk is null ? time.GetTimestamp() : before.CachedAt);
+        using (_lock.Enter())
+        {
+            History next = ignoresETag ? _history with { ETagIgnoredAt = Now } : _history;
+            bool servesHits = !isMissing && freshness is { IsPrivate: false, IsUnusableOnArrival: false };
+            if (servesHits)
+            {
+                TimeSpan expiresAt = Now + (result.TimeToLive ?? group.LoadedTimeToLive) ?? TimeSpan.MaxValue;
+                next = next with { CachedUntil = next.CachedUntil > expiresAt ? next.CachedUntil : expiresAt };
+            }
+            else if (result.IsCacheable)
+            {
+                next = next with { UselessEntries = next.UselessEntries + 1 };
+            }
+
+            bool isRepeated = next.Latest?.MinLoads == quirk?.MinLoads && IsRecent(next.LoadedAt);
+            int count = isRepeated ? Math.Min(next.Count + 1, MinDeniedLoads) : 1;
+            _history = status is 404 or 410 ? next : next with { Latest = quirk, Count = count, LoadedAt = Now };
+        }
     }
 
     private static Quirk DescribeDenial(int status) => new(
@@ -78,8 +102,8 @@ internal sealed class QuirkDetector(ResponseRules rules, GroupOptions group, Tim
             return new Quirk(HealthProblem.UncachedOrigin, advice, MinUncachedLoads, UncachedQuietTime);
         }
 
-        if (!freshness.IsUnusableOnArrival) return null;
         bool hasCdnLifetime = FreshnessCalculator.FindCdnDirectives(response) is not null;
+        if (!freshness.IsUnusableOnArrival) return hasCdnLifetime && freshness.Lifetime is null ? CdnLifetime : null;
         string fix = hasCdnLifetime switch
         {
             false => "Set override-cache-headers=on to use the group's lifetime instead.",
@@ -95,22 +119,30 @@ internal sealed class QuirkDetector(ResponseRules rules, GroupOptions group, Tim
         return new Quirk(HealthProblem.UncachedOrigin, text, minLoads, UncachedQuietTime);
     }
 
-    private bool IsReported(Quirk quirk, long? cachedAt)
+    private bool IsReported(Quirk quirk, History history)
     {
         if (quirk.Code is HealthProblem.UncachedOrigin && rules.OverrideCacheHeaders is CacheOverride.Off) return false;
-        return cachedAt is not { } timestamp || time.GetElapsedTime(timestamp) >= quirk.QuietTime;
+        if (history.Count < quirk.MinLoads || !IsRecent(history.LoadedAt)) return false;
+        return history.CachedUntil is not { } expiresAt || Now - expiresAt >= quirk.QuietTime;
     }
+
+    private bool IsRecent(TimeSpan? instant) => Now - instant < ReportLifetime;
 
     /// <summary>What was wrong with a load.</summary>
     /// <param name="Code">The code of its <see cref="HealthProblem"/>.</param>
     /// <param name="Text">The rest of a sentence that begins with "The origin", and the advice.</param>
-    /// <param name="MinLoads">The number of consecutive loads with this code that make it a problem.</param>
-    /// <param name="QuietTime">How long after the load of a cacheable value it is no problem.</param>
+    /// <param name="MinLoads">The number of consecutive loads that make it a problem.</param>
+    /// <param name="QuietTime">How long after the expiration of the last cached value it is no problem.</param>
     private sealed record Quirk(string Code, string Text, int MinLoads, TimeSpan QuietTime);
 
-    /// <summary>The latest loads.</summary>
+    /// <summary>What this loader's loads have shown. The times count from its creation.</summary>
     /// <param name="Latest">The quirk of the latest load, or null.</param>
-    /// <param name="Count">The number of consecutive loads with that quirk's code.</param>
-    /// <param name="CachedAt">The timestamp of the latest load without a quirk, or null.</param>
-    private sealed record History(Quirk? Latest, int Count, long? CachedAt);
+    /// <param name="Count">The number of consecutive loads with that kind of quirk.</param>
+    /// <param name="LoadedAt">The time of the latest load.</param>
+    /// <param name="CachedUntil">The time at which the last cached value expires.</param>
+    /// <param name="UselessEntries">The number of loads that have stored a "not found" or an expired value.</param>
+    /// <param name="ETagIgnoredAt">The time of the latest response that should have been a 304.</param>
+    private sealed record History(
+        Quirk? Latest = null, int Count = 0, TimeSpan? LoadedAt = null, TimeSpan? CachedUntil = null,
+        long UselessEntries = 0, TimeSpan? ETagIgnoredAt = null);
 }

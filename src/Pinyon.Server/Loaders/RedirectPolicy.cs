@@ -40,17 +40,24 @@ internal sealed class RedirectPolicy(OriginUrlTemplate origin, IReadOnlyList<Uri
         if (hasLeftOrigin || !origin.IsSameOrigin(target))
         {
             string server = GetServer(target);
-            return LoadResult.Failed($"The origin redirected to {server}, which the group does not allow. Unless that "
-                + $"is a login page, set redirect-targets={server}/ to follow it.");
+            return StatusRule.NeedsOption(!hasLeftOrigin && HasSameHost(_folder, target)
+                ? $"The origin redirected to another scheme or port of its host, {server}. Write the final URL in "
+                    + "From, because the target of such a redirect would receive none of the group's headers."
+                : $"The origin redirected to {server}, which the group does not allow. Unless that is a login page, "
+                    + $"set redirect-targets={server}/ to follow it with none of the group's headers.");
         }
 
         bool isInFolder = origin.Folder is not "/" && Contains(_folder, target);
         if (!hasCredentials || IsPermanent(status) || isInFolder) return null;
-        var failure = LoadResult.Failed(
+        string folder = string.Concat(target.Segments.TakeWhile(IsHarmlessFolder));
+        return StatusRule.NeedsOption(
             "The origin redirected temporarily to what may be its login page. Check the group's credentials. If that "
-            + "page is the value, add its folder to redirect-targets, as in redirect-targets=/files/.");
-        return failure with { Fault = OriginFault.Denied };
+            + $"page is the value, set redirect-targets={folder} to follow it.");
     }
+
+    // A segment of a path can be a signature too.
+    private static bool IsHarmlessFolder(string segment) =>
+        segment.EndsWith('/') && SecretRedactor.Redact(segment) == segment;
 
     // Uri has normalized case, default ports and dot segments, except those that only a lenient server would find.
     private static bool Contains(Uri folder, Uri url)

@@ -17,6 +17,8 @@ internal static class StatusRule
     //   other 4xx, except 408                        a refusal, which removes the cached value
     //   anything else                                an outage
 
+    private const string ForbiddenAdvice = $" {OriginErrors.NotFoundHint}. Otherwise, check the group's credentials.";
+
     public static LoadResult Classify(HttpResponseMessage response, HttpLoaderOptions options)
     {
         int status = (int)response.StatusCode;
@@ -33,7 +35,7 @@ internal static class StatusRule
             _ when options.Rules.NotFoundStatuses.Contains(status) => LoadResult.NotFound,
             401 when options.HasCredentials => Denied(LoadResult.Failed($"{message} Check the group's credentials.")),
             401 => Denied(LoadResult.Refused(message)),
-            403 => Denied(LoadResult.Refused($"{message} {OriginErrors.NotFoundHint}.")),
+            403 => LoadResult.Refused(message + ForbiddenAdvice) with { Fault = OriginFault.Quirk },
             _ when IsRefusal(status) => LoadResult.Refused(message),
             _ => LoadResult.Failed(message),
         };
@@ -58,6 +60,9 @@ internal static class StatusRule
 
     public static LoadResult Unreachable(string message) =>
         LoadResult.Failed(message) with { Fault = OriginFault.Unreachable };
+
+    /// <summary>Returns an outage whose message names the option that can end it.</summary>
+    public static LoadResult NeedsOption(string text) => LoadResult.Failed(text) with { Fault = OriginFault.Quirk };
 
     private static LoadResult Denied(LoadResult failure) => failure with { Fault = OriginFault.Denied };
 

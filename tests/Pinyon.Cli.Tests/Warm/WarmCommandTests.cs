@@ -60,6 +60,31 @@ public sealed class WarmCommandTests(WarmCommandTests.Deployment web) : IClassFi
         keys.ShouldAllBe(key => web.Requests[key] == 1);
     }
 
+    [Theory]
+    [Trait("Tier", "integration")]
+    [InlineData(503, "not_joined", ExitCode.Success, "Cached 2 of 2")]
+    [InlineData(502, "invalid_reply", ExitCode.ProblemsFound, "Cached 1 of 2")]
+    [InlineData(401, "unauthenticated", ExitCode.Denied, "not verified")]
+    public async Task A_failed_verification_is_repeated_or_reported(int status, string code, ExitCode exit, string text)
+    {
+        using var http = new HttpClient();
+        int verifications = 0;
+        var cli = new TestCli(async (request, cancellationToken) =>
+        {
+            bool fails = request.RequestUri!.Query.Contains("load=false") && ++verifications == 1;
+            return fails ? TestCli.Problem(status, code) : await http.GetAsync(request.RequestUri, cancellationToken);
+        })
+        {
+            Variables = { ["PINYON_NODE"] = web.Server.Address },
+            Input = "verified1\nverified2"u8.ToArray(),
+        };
+
+        CliResult result = await cli.RunAsync("warm", "--group", "web", "--concurrency", "1");
+
+        result.ExitCode.ShouldBe(exit, result.Error);
+        (result.Output + result.Error).ShouldContain(text);
+    }
+
     [Fact]
     public async Task Warm_doctor_and_analyze_name_the_level_for_a_group_that_stores_nothing()
     {

@@ -257,7 +257,7 @@ public sealed class DashboardIncidentTests(Chromium chromium)
             WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(["--urls", url]);
             builder.Logging.ClearProviders();
             WebApplication app = builder.Build();
-            app.MapGet("/denied/{key}", () => Results.StatusCode(StatusCodes.Status403Forbidden));
+            app.MapGet("/denied/{key}", () => Results.StatusCode(StatusCodes.Status401Unauthorized));
             app.MapGet("/{seconds:int}/{key}", async (int seconds, CancellationToken aborted) =>
             {
                 await Task.Delay(TimeSpan.FromSeconds(seconds), TimeProvider.System, aborted);

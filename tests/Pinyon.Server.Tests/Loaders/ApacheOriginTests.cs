@@ -71,7 +71,7 @@ public sealed class ApacheOriginTests : IAsyncLifetime
 
         (await node.Group.GetAsync("page.txt", Cancellation)).ShouldNotBeNull().Status.ShouldBe(expected);
 
-        node.Groups.Problems.Select(problem => problem.Message.Contains("content-encoding=decode"))
+        node.Problems.Select(problem => problem.Message.Contains("content-encoding=decode"))
             .ShouldBe(options is "" ? [true] : []);
     }
 

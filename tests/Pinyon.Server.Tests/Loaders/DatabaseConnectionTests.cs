@@ -70,6 +70,24 @@ public sealed class DatabaseConnectionTests(DatabaseConnectionTests.Servers serv
     }
 
     [Theory]
+    [InlineData("require", "other.pem", "FAILED ")]
+    [InlineData("require", "$CA", "ok ")]
+    [InlineData("disable", "other.pem", "ok ")]
+    public async Task The_CA_in_PGSSLROOTCERT_is_checked_if_TLS_is_required(string mode, string file, string result)
+    {
+        TestDatabase server = await servers.GetAsync("postgres");
+        await using var check = RunningProcess.Start("env", [
+            "--chdir", _machine.Directory, $"PGSSLROOTCERT={Expand(file, server)}",
+            $"SHOP={Expand($"{Postgres}?sslmode={mode}", server)}",
+            .. ServerNode.Command, "--check", "--groups", "g=postgres;connection-env=SHOP;query=SELECT @key",
+        ]);
+
+        await check.ExitAsync(Cancellation);
+
+        check.Output.ShouldMatch($"{result} *g:");
+    }
+
+    [Theory]
     [InlineData($"postgres://{Login}@/shop?host=$SOCKET&port=$PORT")]
     [InlineData($"postgres://{Login}@$ENCODED_SOCKET:$PORT/shop")]
     [InlineData($"postgres://{Login}@:$PORT/shop?hostaddr=127.0.0.1")]

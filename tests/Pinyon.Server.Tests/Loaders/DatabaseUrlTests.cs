@@ -57,6 +57,15 @@ public sealed class DatabaseUrlTests
     public void The_error_for_an_unusable_URL_names_the_parameter(string url, string name) =>
         SqlLoaderOptions.FindConnectionError(GetKind(url), url)!.ShouldContain(name);
 
+    [Theory]
+    [InlineData("host=h port=5432 user=jay password='c;one'", true)]
+    [InlineData("dbname=shop host=h", true)]
+    [InlineData("Options=-c search_path=a;Host=h;Password=a b=c", false)]
+    [InlineData("Host=h; User ID=jay", false)]
+    public void The_keyword_form_of_psql_is_refused_with_the_forms_that_work(string text, bool isRefused) =>
+        (SqlLoaderOptions.FindConnectionError(DatabaseKind.Postgres, text) ?? "")
+            .ShouldMatch(isRefused ? "use a URL or semicolons" : "^$");
+
     [Fact]
     public void Encoded_parts_reach_both_drivers_unchanged_and_set_nothing_else()
     {

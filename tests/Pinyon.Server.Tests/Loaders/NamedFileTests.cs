@@ -1,7 +1,9 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Time.Testing;
+using Microsoft.Win32.SafeHandles;
 using Pinyon.Server.Access;
+using Pinyon.Server.Loaders;
 using Pinyon.Server.Tests.Configuration;
 using Pinyon.Server.Tests.Configuration.Values;
 using Pinyon.TestKit;
@@ -130,6 +132,18 @@ public sealed class NamedFileTests : IAsyncDisposable
 
         await writer;
         results.ShouldBe(["NotFound"]);
+    }
+
+    [Fact]
+    public void A_named_file_is_recognized_by_its_path_if_its_metadata_differs()
+    {
+        SpecialFiles.MakeLink(PathOf("alias"), "token");
+        var files = new NamedFileSet();
+        files.Add(PathOf("alias"));
+        using SafeFileHandle other = File.OpenHandle(PathOf("page"));
+
+        files.Contains(other, FilePathResolver.Resolve(_machine.Directory, "token")!).ShouldBeTrue();
+        files.Contains(other, FilePathResolver.Resolve(_machine.Directory, "page")!).ShouldBeFalse();
     }
 
     private string PathOf(string name) => Path.Combine(_machine.Directory, name);

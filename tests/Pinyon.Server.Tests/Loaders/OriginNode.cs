@@ -1,5 +1,6 @@
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Reports;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Tests.Configuration;
 
@@ -40,6 +41,10 @@ internal sealed class OriginNode : IAsyncDisposable
 
     /// <summary>The messages of the origins, without those of the node.</summary>
     public FakeLogCollector Log { get; } = new();
+
+    public IEnumerable<HealthProblem> Problems => Groups.FindProblems(_node);
+
+    public ConfigurationReloader Reloader => _reloader;
 
     public CacheGroup Group => _node.GetGroup("g");
 

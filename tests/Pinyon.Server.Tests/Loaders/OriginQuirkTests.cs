@@ -1,5 +1,7 @@
 using System.IO.Compression;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Loading;
+using Pinyon.Reports;
 using Pinyon.Server.Api;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Rest.Contracts;
@@ -59,6 +61,9 @@ public sealed class OriginQuirkTests : IAsyncLifetime
     [InlineData("/api/{key}", WithToken, "303|Location: /api2/end", false)]
     [InlineData("/api/{key}", WithToken, "302|Location: /api/..%2Fend", false)]
     [InlineData("/{key}", WithToken, "302|Location: /end", false)]
+    [InlineData("/api/{key}?access_token=abc", "", "302|Location: /end", false)]
+    [InlineData("/api/?id={key}&apiKey=abc", "", "302|Location: /end", false)]
+    [InlineData("/api/?key={key}&kind=token", "", "302|Location: /end", true)]
     [InlineData("/{key}", WithToken + ";redirect-targets=/", "302|Location: /end", true)]
     public async Task With_credentials_a_temporary_redirect_must_stay_in_the_folder_or_be_allowed(
         string path, string options, string redirect, bool isFollowed)
@@ -75,14 +80,16 @@ public sealed class OriginQuirkTests : IAsyncLifetime
     public async Task A_signed_URL_is_followed_once_it_is_allowed_and_gets_none_of_the_groups_headers()
     {
         const string Signed = "/bucket/s3cr3t%2Fa%20b?X-Amz-Credential=s3cr3t%2F2026&sig=a%2Bb%3D";
-        _origin.Respond = _ => $"302|Location: {_other.Address}{Signed}";
+        string other = _other.Address.Replace("127.0.0.1", "localhost");
+        _origin.Respond = _ => $"302|Location: {other}{Signed}";
         string refusal = await CheckAsync(WithToken);
-        refusal.ShouldContain($"redirect-targets={_other.Address}/");
+        refusal.ShouldContain($"redirect-targets={other}/");
+        refusal.ShouldContain("none of the group's headers");
         refusal.ShouldNotContain("s3cr3t");
         _other.Requests.ShouldBeEmpty();
 
         await using var node = new OriginNode(_machine, $$"""
-            {"g": {"From": "{{_origin.Address}}/api/{key}", "RedirectTargets": ["{{_other.Address}}/bucket"],
+            {"g": {"From": "{{_origin.Address}}/api/{key}", "RedirectTargets": ["{{other}}/bucket"],
                    "Headers": {"X-Api-Key": "{file:token}", "X-Tenant": "blue", "User-Agent": "shop"} } }
             """, _time);
 
@@ -92,6 +99,30 @@ public sealed class OriginQuirkTests : IAsyncLifetime
         sent.Headers.Keys.Except(["traceparent"])
             .ShouldBe(["Host", "User-Agent", "Accept-Encoding"], ignoreOrder: true);
         $"{sent.Headers.UserAgent}".ShouldBe("pinyon");
+    }
+
+    [Theory]
+    [InlineData("302|Location: https://127.0.0.1/api/s3cr3t", "final URL in From", "From")]
+    [InlineData("302|Location: http://localhost:1/s3cr3t", "redirect-targets=http://localhost:1/ ", "redirect-targets")]
+    [InlineData("302|Location: /media/a/s3cr3t?sig=/s3cr3t/", "redirect-targets=/media/a/ ", "redirect-targets")]
+    [InlineData("302|Location: /media/sig=s3cr3t/a", "redirect-targets=/media/ ", "redirect-targets")]
+    [InlineData("403", "not-found-statuses=403", "not-found-statuses=403")]
+    [InlineData(Archive, "content-encoding=keep", "content-encoding=keep")]
+    [InlineData("200|Content-Encoding: compress", "content-encoding=keep", "content-encoding=keep")]
+    public async Task A_failure_that_a_line_prevents_names_it_to_operators_and_its_option_to_clients(
+        string response, string line, string option)
+    {
+        _origin.Respond = _ => response;
+
+        LoadResult result = await LoadAsync(WithToken, validator: null);
+
+        HealthProblem problem = OriginJudge.Describe("g", origin: null, new OriginState(result.Fault, result.Message));
+        problem.Message.ShouldContain(line);
+        problem.Message.ShouldNotContain("s3cr3t");
+        problem.Advice.ShouldBe(HealthProblem.GetFix(HealthProblem.OriginQuirk));
+        string cause = LoadFailureCauses.Find(result.Message).ShouldNotBeNull();
+        cause.ShouldContain(option);
+        cause.ShouldNotContain("/");
     }
 
     [Fact]
@@ -296,11 +327,69 @@ public sealed class OriginQuirkTests : IAsyncLifetime
         await using OriginNode node = Start();
         _origin.Respond = request => request.Target is "/api/public" ? "200" : $"200|{Rails}";
         foreach (string key in (string[])["public", "a", "b", "c"]) await node.GetAsync(key);
-        node.Groups.Problems.ShouldBeEmpty();
+        node.Problems.ShouldBeEmpty();
 
-        _time.Advance(TimeSpan.FromMinutes(10));
+        _time.Advance(TimeSpan.FromMinutes(12));
+        foreach (string key in (string[])["a", "b"]) await node.GetAsync(key);
 
-        node.Groups.Problems.ShouldHaveSingleItem();
+        node.Problems.ShouldHaveSingleItem();
+    }
+
+    [Theory]
+    [InlineData($"200|{Rails}", "test-key")]
+    [InlineData($"200|{Rails}", "live-key")]
+    [InlineData("200|Cache-Control: max-age=0|ETag: \"1\"", "test-key")]
+    [InlineData("403", "test-key")]
+    [InlineData("403", "live-key")]
+    public async Task A_quirk_is_reported_only_while_the_group_has_no_values_and_its_report_expires(
+        string response, string token)
+    {
+        await using OriginNode node = Start($"{WithToken};ttl=1h;not-found-statuses=403");
+        await node.GetAsync("warm");
+        _machine.WithFile("token", token);
+        _origin.Respond = _ => response;
+
+        await ReadLaterAsync(minutes: 20);
+        node.Problems.ShouldBeEmpty();
+        await ReadLaterAsync(minutes: 60);
+        node.Problems.ShouldHaveSingleItem();
+        _time.Advance(TimeSpan.FromMinutes(11));
+        node.Problems.ShouldBeEmpty();
+
+        async Task ReadLaterAsync(int minutes)
+        {
+            _time.Advance(TimeSpan.FromMinutes(minutes));
+            for (int key = 0; key < 5; key++) await node.GetAsync($"{key}");
+        }
+    }
+
+    [Fact]
+    public async Task An_ignored_ETag_stays_reported_after_the_304_of_another_key_until_the_report_expires()
+    {
+        await using OriginNode node = Start();
+        _origin.Respond = request => request.Target is "/api/page"
+            ? "200|ETag: \"1-gzip\""
+            : $"{(request.Headers.IfNoneMatch.Count > 0 ? 304 : 200)}|ETag: \"2\"";
+        for (int round = 0; round < 2; round++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(61));
+            foreach (string key in (string[])["page", "image"]) await node.GetAsync(key);
+        }
+
+        node.Problems.ShouldHaveSingleItem().Message.ShouldContain("content-encoding=decode");
+        _time.Advance(TimeSpan.FromMinutes(11));
+        node.Problems.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task The_check_notes_an_unused_lifetime_for_CDNs_and_shows_the_options_that_are_set()
+    {
+        _origin.Respond = _ => "200|Surrogate-Control: max-age=500";
+
+        (await CheckAsync()).ShouldMatch("note.*cdn-max-age=on");
+        (await FindProblemsAsync("")).ShouldBeEmpty();
+        (await CheckAsync(";cdn-max-age=on;not-found-statuses=400 403"))
+            .ShouldMatch("ok +g: .*cdn-max-age=on;not-found-statuses=400 403\\s*$");
     }
 
     [Fact]
@@ -319,7 +408,7 @@ public sealed class OriginQuirkTests : IAsyncLifetime
 
         (await node.GetAsync("b"), await node.GetAsync("1")).ShouldBe(("NotFound", "NotFound"));
         _origin.Requests.Count.ShouldBe(7);
-        node.Groups.Problems.ShouldBeEmpty();
+        node.Problems.ShouldBeEmpty();
     }
 
     [Theory]
@@ -469,7 +558,44 @@ public sealed class OriginQuirkTests : IAsyncLifetime
             origin.Requests.Select(request => $"{request.Headers["X-Api-Key"]}").Distinct();
     }
 
+    [Fact]
+    public async Task A_file_that_a_requested_reload_has_added_is_watched_and_guards_its_token_too()
+    {
+        await using var node = new OriginNode(_machine, "other", _time);
+        WriteSettings(_origin);
+        node.Reloader.Request();
+        _time.Advance(TimeSpan.FromSeconds(4));
+        await node.GetAsync("a");
+
+        WriteSettings(_other);
+        _machine.WithFile("token", "live-key");
+        _time.Advance(TimeSpan.FromSeconds(4));
+        await node.GetAsync("b");
+
+        $"{_origin.Requests.ShouldHaveSingleItem().Headers["X-Api-Key"]}".ShouldBe("test-key");
+        $"{_other.Requests.ShouldHaveSingleItem().Headers["X-Api-Key"]}".ShouldBe("live-key");
+
+        void WriteSettings(ScriptedOrigin origin) => _machine.WithFile("appsettings.json", $$"""
+            {"Pinyon": {"Groups": {"g": {"From": "{{origin.Address}}/{key}", "Headers": "X-Api-Key: {file:token}"} } } }
+            """);
+    }
+
     [Theory]
+    [InlineData("g=http://h/{key};override-cache-headers=on,private", 2)]
+    [InlineData("g=http://h/{key};not-found-statuses=403,404s;ttl=1s,403", 3)]
+    [InlineData("g=http://h/{key};redirect-targets=/a/,b=http://h/{key}", 2)]
+    [InlineData("""{"g": {"From": "http://h/{key}", "NotFoundStatuses": [], "RedirectTargets": []}}""", 1)]
+    public void Other_groups_may_follow_a_list_and_an_array_may_be_empty(string groups, int count) =>
+        _machine.OptionsOf("--groups", groups).Groups.Count.ShouldBe(count);
+
+    [Theory]
+    [InlineData("http://h/{key};not-found-statuses=401,403", "spaces")]
+    [InlineData("http://h/{key};NotFoundStatuses=401, 403;ttl=1s", "spaces")]
+    [InlineData("http://h/{key};redirect-targets=/a/,/b/", "spaces")]
+    [InlineData("http://h/{key};redirect-targets=/a/,https://cdn.example/s3cr3t/", "spaces")]
+    [InlineData("http://h/{key};override-cache-headers=private,no-store", "one level")]
+    [InlineData("http://h/{key};not-found-statuses", "needs a value")]
+    [InlineData("http://h/{key};redirect-targets", "needs a value")]
     [InlineData("http://h/{key};override-cache-headers=always", "off, on, private, no-store")]
     [InlineData("http://h/{key};content-encoding=gzip", "keep, decode")]
     [InlineData("http://h/{key};not-found-statuses=429", "400 to 499")]
@@ -528,6 +654,6 @@ public sealed class OriginQuirkTests : IAsyncLifetime
     {
         await using OriginNode node = Start(options);
         for (int key = 0; key < 5; key++) await node.GetAsync($"{key}");
-        return string.Concat(node.Groups.Problems.Select(problem => problem.Message));
+        return string.Concat(node.Problems.Select(problem => problem.Message));
     }
 }

@@ -19,6 +19,7 @@ public sealed class OriginUrlTemplateTests
     [InlineData("http://h/{key}/{+key}", "a/b", "http://h/a%2Fb/a/b")]
     [InlineData("http://h/?q={a(id:{key}){b,c}}", "7", "http://h/?q=%7Ba(id:7)%7Bb,c%7D%7D")]
     [InlineData("http://h/?q={\"id\":{key}}", "7", "http://h/?q=%7B%22id%22:7%7D")]
+    [InlineData("http://h/?q={key}{...a}", "7", "http://h/?q=7%7B...a%7D")]
     [InlineData("http://h/{key}%7B?w%7D", "7", "http://h/7%7B?w%7D")]
     [InlineData("http://h/a/../{key}?q={other}", "7", "http://h/a/../7?q=%7Bother%7D")]
     public void Only_the_plus_sign_keeps_slashes_and_the_rest_of_a_template_stays_as_written(
@@ -83,6 +84,9 @@ public sealed class OriginUrlTemplateTests
     [InlineData("http://h/#{key}")]
     [InlineData("file:///etc/{key}")]
     [InlineData("http://h/{key}{?w,h}")]
+    [InlineData("http://h/{key}{?w, h}")]
+    [InlineData("http://h/{key}{?max-width}")]
+    [InlineData("http://h/{key}{?page.size}")]
     [InlineData("http://h/{key}?a=1{&b}")]
     [InlineData("http://h/{key}{.format}")]
     [InlineData("http://h/{key}{/path*}")]

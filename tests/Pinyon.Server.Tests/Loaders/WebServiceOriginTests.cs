@@ -111,7 +111,7 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
         await node.GetAsync("b");
 
         _requests.ShouldAllBe(request => request.Headers["Authorization"] == "Bearer second-secret");
-        HealthProblem problem = node.Groups.Problems.ShouldHaveSingleItem();
+        HealthProblem problem = node.Problems.ShouldHaveSingleItem();
         problem.Code.ShouldBe(HealthProblem.UnusableFile);
         string.Concat([problem.Message, .. node.Log.GetSnapshot().Select(line => line.Message)])
             .ShouldNotContain("-secret");
@@ -292,7 +292,7 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
     [InlineData(401, "", "The origin responded with 401 Unauthorized.")]
     [InlineData(403, "", $"The origin responded with 403 Forbidden. {OriginErrors.NotFoundHint}.")]
     [InlineData(200, """ "MaxValueSize": "1B" """, "The origin's response has more than 1 bytes (max-value-size).")]
-    [InlineData(302, "", "The origin redirected.")]
+    [InlineData(302, "", "The origin redirected. The group may need the final URL in From.")]
     public async Task A_client_learns_the_cause_of_a_failure_but_no_body_and_no_address(
         int status, string options, string cause)
     {
@@ -374,10 +374,10 @@ public sealed class WebServiceOriginTests : IAsyncLifetime
         await node.GetAsync("a");
         await node.GetAsync("b");
 
-        node.Groups.Problems.Select(each => each.Code).ShouldBe(isReported ? [HealthProblem.UncachedOrigin] : []);
+        node.Problems.Select(each => each.Code).ShouldBe(isReported ? [HealthProblem.UncachedOrigin] : []);
         _respond = _ => { };
         await node.GetAsync("c");
-        node.Groups.Problems.ShouldBeEmpty();
+        node.Problems.ShouldBeEmpty();
     }
 
     [Theory]

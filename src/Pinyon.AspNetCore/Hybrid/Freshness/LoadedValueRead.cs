@@ -36,6 +36,13 @@ internal sealed class LoadedValueRead(EntryDependencies reader, GroupOptions gro
     /// <inheritdoc cref="Complete(long, byte[], object)" path="/param[@name='tags' or @name='value']"/>
     public void Complete(in CacheEntry found, byte[]? tags, object? value)
     {
+        // A discarded value, such as one that a commit has overtaken, has its usual lifetime, and needs no notice. A
+        // value that its loader has marked as uncacheable has one millisecond.
+        if (found is { CacheStatus.Kind: CacheStatusKind.Uncacheable, TimeToLive: null or { TotalMilliseconds: > 1 } })
+        {
+            _pending.Complete(Dependency.Uncacheable);
+        }
+
         if (found.Status is CacheEntryStatus.Stale or CacheEntryStatus.Uncacheable) return;
         Complete(EntryLifetime.ToMilliseconds(found.TimeToLive, EntryLifetime.MaxMilliseconds), tags, value);
     }

@@ -15,6 +15,7 @@ namespace Pinyon.Server.Loaders.Sql;
 internal static partial class DatabaseUrl
 {
     private const string EncodingAdvice = "the user, the password and the database's name must be percent-encoded";
+    private const string KeywordFormError = "has settings that are separated by spaces; use a URL or semicolons";
 
     /// <summary>Returns the kind of database for a URL's scheme, or null.</summary>
     public static DatabaseKind? GetKind(string scheme) => scheme.ToLowerInvariant() switch
@@ -30,6 +31,7 @@ internal static partial class DatabaseUrl
     {
         if (text.Split("://", 2) is not [var scheme, var rest] || GetKind(scheme) != kind)
         {
+            if (KeywordForm().IsMatch(text)) throw new UriFormatException(KeywordFormError);
             settings.ConnectionString = text;
             return;
         }
@@ -135,6 +137,10 @@ internal static partial class DatabaseUrl
         RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture,
         1000)]
     private static partial Regex Grammar();
+
+    /// <summary>Matches psql's <c>host=h port=5432</c>, which a driver would take for one setting.</summary>
+    [GeneratedRegex(@"^\s*host\s*=[^;]*\s\w+\s*=|^[^;=]*=[^;]*\s\w+\s*=[^;]*\z", RegexOptions.IgnoreCase, 1000)]
+    private static partial Regex KeywordForm();
 
     [GeneratedRegex("@|(?:password|pwd)=", RegexOptions.IgnoreCase, 1000)]
     private static partial Regex PasswordInQuery();

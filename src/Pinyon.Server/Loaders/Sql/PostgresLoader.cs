@@ -118,6 +118,9 @@ internal sealed class PostgresLoader : SqlLoader
     // which prove nothing without the host's name.
     private static void RequireNamedAuthority(NpgsqlConnectionStringBuilder settings)
     {
+        // The variable applies to all databases, so it must not require TLS from one that needs none.
+        string? file = Environment.GetEnvironmentVariable("PGSSLROOTCERT");
+        if (settings.SslMode >= SslMode.Require && file is [_, ..]) settings.RootCertificate ??= file;
         if (settings.RootCertificate is "system")
         {
             settings.RootCertificate = null;

@@ -20,4 +20,7 @@ internal enum OriginFault
 
     /// <summary>Callers request more loads than the limit on concurrent loads lets the origin complete.</summary>
     Overloaded,
+
+    /// <summary>The origin's response may need an option of the group, which the error's message names.</summary>
+    Quirk,
 }

@@ -82,6 +82,7 @@ internal static class OriginJudge
         OriginFault.Overloaded =>
             "If the origin has spare capacity, raise max-concurrent-loads. Otherwise cache its values for longer, or "
                 + "set load-timeout, which lets the loads of a burst queue for that long.",
+        OriginFault.Quirk => HealthProblem.GetFix(HealthProblem.OriginQuirk),
         _ => HealthProblem.GetFix(HealthProblem.Origin),
     };
 }
