@@ -35,7 +35,10 @@ internal sealed partial class ConfigurationReloader(
     /// <summary>The <see cref="GetFingerprint"/> of each path that the configuration named at its last read.</summary>
     private readonly Dictionary<string, string> _namedPaths = new(StringComparer.Ordinal);
 
-    /// <summary>The configuration's files, and <c>appsettings.json</c>, which a reload can add.</summary>
+    /// <summary>The files of each configuration that has been in effect. Only their changes count.</summary>
+    private readonly HashSet<string> _usedFiles = [.. running.Files];
+
+    /// <summary>The files that a configuration can have. A reload can add <c>appsettings.json</c>.</summary>
     private readonly string[] _paths =
         [.. running.Files.Union([Path.Combine(running.Input.Directory, SettingSources.DefaultFile)])];
 
@@ -45,7 +48,6 @@ internal sealed partial class ConfigurationReloader(
     private byte[][] _settledFingerprints = [];
     private string[] _appliedFingerprints = [];
     private IReadOnlyList<ConfiguredGroup> _appliedGroups = running.Groups;
-    private bool _usesFiles = running.Files.Count > 0;
     private bool _isRequested;
     private bool _haveFilesChanged;
 
@@ -77,12 +79,12 @@ internal sealed partial class ConfigurationReloader(
     public void Dispose() => _files?.Dispose();
 
     // An unreadable file counts as changed. The configuration's reader then reports the reason.
-    private static byte[] ReadFile(string path) => Encoding.UTF8.GetBytes(GetFingerprint(path));
+    private byte[] ReadFile(string path) =>
+        _usedFiles.Contains(path) ? Encoding.UTF8.GetBytes(GetFingerprint(path)) : [];
 
-    // A directory and an unreadable file have their errors as fingerprints.
+    // The error for a directory differs from the one for a missing path.
     private static string GetFingerprint(string path)
     {
-        if (!Path.Exists(path)) return "";
         Parsed<byte[]> file = SmallFile.Read(path);
         return file.IsValid ? Convert.ToHexString(SHA256.HashData(file.Value)) : file.Errors[0];
     }
@@ -90,16 +92,16 @@ internal sealed partial class ConfigurationReloader(
     private ConfigurationReloader MarkChanged(byte[][] fingerprints)
     {
         _settledFingerprints = fingerprints;
-        _haveFilesChanged = _usesFiles;
+        _haveFilesChanged = _usedFiles.Count > 0;
         return this;
     }
 
     private bool AreFilesSettled() =>
         _paths.Zip(_settledFingerprints).All(file => ReadFile(file.First).AsSpan().SequenceEqual(file.Second));
 
-    private string[] GetFingerprints() => [.. _paths.Select(GetFingerprint)];
+    private string[] GetFingerprints() => [.. _paths.Where(_usedFiles.Contains).Select(GetFingerprint)];
 
-    private bool AreFilesApplied() => !_usesFiles || GetFingerprints().SequenceEqual(_appliedFingerprints);
+    private bool AreFilesApplied() => GetFingerprints().SequenceEqual(_appliedFingerprints);
 
     private void Poll()
     {
@@ -169,7 +171,9 @@ internal sealed partial class ConfigurationReloader(
         foreach (GroupOptions group in next.Node.Groups) Apply(next, group.Clone(), applied, pending);
         _appliedFingerprints = fingerprints;
         _appliedGroups = next.Groups;
-        _usesFiles |= next.Files.Count > 0;
+
+        // An added file counts as changed, so its secrets wait for another reload, which records its fingerprint.
+        _usedFiles.UnionWith(next.Files);
 
         bool isNews = applied.Count > 0 || isRequested || _problem is not null;
         _problem = null;

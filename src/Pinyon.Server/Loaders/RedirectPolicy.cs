@@ -1,5 +1,4 @@
 using System.Net;
-using Pinyon.Values;
 
 namespace Pinyon.Server.Loaders;
 

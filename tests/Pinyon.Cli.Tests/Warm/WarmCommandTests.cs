@@ -62,10 +62,10 @@ public sealed class WarmCommandTests(WarmCommandTests.Deployment web) : IClassFi
 
     [Theory]
     [Trait("Tier", "integration")]
-    [InlineData(503, "not_joined", ExitCode.Success, "Cached 2 of 2")]
-    [InlineData(502, "invalid_reply", ExitCode.ProblemsFound, "Cached 1 of 2")]
-    [InlineData(401, "unauthenticated", ExitCode.Denied, "not verified")]
-    public async Task A_failed_verification_is_repeated_or_reported(int status, string code, ExitCode exit, string text)
+    [InlineData(503, "not_joined", 0, "Cached 2 of 2")]
+    [InlineData(502, "invalid_reply", 7, "Cached 1 of 2")]
+    [InlineData(401, "unauthenticated", 5, "not verified")]
+    public async Task A_failed_verification_is_repeated_or_reported(int status, string code, int exit, string text)
     {
         using var http = new HttpClient();
         int verifications = 0;
@@ -81,7 +81,7 @@ public sealed class WarmCommandTests(WarmCommandTests.Deployment web) : IClassFi
 
         CliResult result = await cli.RunAsync("warm", "--group", "web", "--concurrency", "1");
 
-        result.ExitCode.ShouldBe(exit, result.Error);
+        result.ExitCode.ShouldBe((ExitCode)exit, result.Error);
         (result.Output + result.Error).ShouldContain(text);
     }
 

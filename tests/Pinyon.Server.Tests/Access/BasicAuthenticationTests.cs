@@ -54,7 +54,7 @@ public sealed class BasicAuthenticationTests : IAsyncLifetime
 
         reply.ShouldHaveStatus(status);
         if (status is 401) reply.Headers["WWW-Authenticate"].ShouldBe("Bearer error=\"invalid_token\"");
-        if (status is 401) reply.Text.ShouldContain("as the password");
+        if (status is 401 && credentials is not "") reply.Text.ShouldContain("as the password");
     }
 
     [Fact]

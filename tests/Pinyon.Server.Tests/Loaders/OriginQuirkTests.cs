@@ -329,8 +329,9 @@ public sealed class OriginQuirkTests : IAsyncLifetime
         foreach (string key in (string[])["public", "a", "b", "c"]) await node.GetAsync(key);
         node.Problems.ShouldBeEmpty();
 
+        _origin.Respond = _ => $"200|{Rails}";
         _time.Advance(TimeSpan.FromMinutes(12));
-        foreach (string key in (string[])["a", "b"]) await node.GetAsync(key);
+        foreach (string key in (string[])["public", "a"]) await node.GetAsync(key);
 
         node.Problems.ShouldHaveSingleItem();
     }
@@ -359,7 +360,7 @@ public sealed class OriginQuirkTests : IAsyncLifetime
         async Task ReadLaterAsync(int minutes)
         {
             _time.Advance(TimeSpan.FromMinutes(minutes));
-            for (int key = 0; key < 5; key++) await node.GetAsync($"{key}");
+            foreach (string key in (string[])["warm", "1", "2", "3", "4", "5"]) await node.GetAsync(key);
         }
     }
 
@@ -561,7 +562,8 @@ public sealed class OriginQuirkTests : IAsyncLifetime
     [Fact]
     public async Task A_file_that_a_requested_reload_has_added_is_watched_and_guards_its_token_too()
     {
-        await using var node = new OriginNode(_machine, "other", _time);
+        _machine.WithVariable("PINYON__GROUPS__OTHER__FROM", $"{_other.Address}/{{key}}");
+        await using var node = new OriginNode(_machine.OptionsOf(), _time);
         WriteSettings(_origin);
         node.Reloader.Request();
         _time.Advance(TimeSpan.FromSeconds(4));

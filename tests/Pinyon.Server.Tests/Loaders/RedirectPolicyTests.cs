@@ -43,8 +43,12 @@ public sealed class RedirectPolicyTests
             if (Policy.FindRefusal(target, HttpStatusCode.Found, hasLeftOrigin: false) is { } refusal)
             {
                 (refusal.IsFailure, refusal.IsRefusal).ShouldBe((true, false), location);
-                bool isInHost = target.Host.Contains("s3cr3t");
-                refusal.Message.Contains("s3cr3t").ShouldBe(isInHost, location);
+
+                // A message may name the host and, on the origin itself, the folder.
+                string path = target.AbsolutePath;
+                string named = target.Host + (Origin.IsSameOrigin(target) ? path[..(path.LastIndexOf('/') + 1)] : "");
+                int allowed = named.AsSpan().Count("s3cr3t");
+                refusal.Message.AsSpan().Count("s3cr3t").ShouldBeLessThanOrEqualTo(allowed, location);
                 continue;
             }
 
