@@ -47,8 +47,7 @@ public sealed class RedirectPolicyTests
                 // A message may name the host and, on the origin itself, the folder.
                 string path = target.AbsolutePath;
                 string named = target.Host + (Origin.IsSameOrigin(target) ? path[..(path.LastIndexOf('/') + 1)] : "");
-                int allowed = named.AsSpan().Count("s3cr3t");
-                refusal.Message.AsSpan().Count("s3cr3t").ShouldBeLessThanOrEqualTo(allowed, location);
+                refusal.Message.Contains("s3cr3t").ShouldBe(named.Contains("s3cr3t"), location);
                 continue;
             }
 
