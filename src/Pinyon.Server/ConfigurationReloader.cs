@@ -35,6 +35,13 @@ internal sealed partial class ConfigurationReloader(
     /// <summary>The <see cref="GetFingerprint"/> of each path that the configuration named at its last read.</summary>
     private readonly Dictionary<string, string> _namedPaths = new(StringComparer.Ordinal);
 
+    /// <summary>The files of each configuration that has been in effect. Only their changes count.</summary>
+    private readonly HashSet<string> _usedFiles = [.. running.Files];
+
+    /// <summary>The files that a configuration can have. A reload can add <c>appsettings.json</c>.</summary>
+    private readonly string[] _paths =
+        [.. running.Files.Union([Path.Combine(running.Input.Directory, SettingSources.DefaultFile)])];
+
     private FileReloader<ConfigurationReloader>? _files;
     private volatile string? _pendingRestart;
     private volatile string? _problem;
@@ -56,7 +63,7 @@ internal sealed partial class ConfigurationReloader(
     public Task StartAsync(CancellationToken cancellationToken)
     {
         // The first read counts as a change too, because the files may have changed while the node was starting.
-        _files = new([.. running.Files], ReadFile, MarkChanged, NullLogger.Instance, time)
+        _files = new([.. _paths], ReadFile, MarkChanged, NullLogger.Instance, time)
         {
             OnPolled = _ => Poll(),
         };
@@ -72,7 +79,8 @@ internal sealed partial class ConfigurationReloader(
     public void Dispose() => _files?.Dispose();
 
     // An unreadable file counts as changed. The configuration's reader then reports the reason.
-    private static byte[] ReadFile(string path) => Encoding.UTF8.GetBytes(GetFingerprint(path));
+    private byte[] ReadFile(string path) =>
+        _usedFiles.Contains(path) ? Encoding.UTF8.GetBytes(GetFingerprint(path)) : [];
 
     // The error for a directory differs from the one for a missing path.
     private static string GetFingerprint(string path)
@@ -84,14 +92,14 @@ internal sealed partial class ConfigurationReloader(
     private ConfigurationReloader MarkChanged(byte[][] fingerprints)
     {
         _settledFingerprints = fingerprints;
-        _haveFilesChanged = running.Files.Count > 0;
+        _haveFilesChanged = _usedFiles.Count > 0;
         return this;
     }
 
     private bool AreFilesSettled() =>
-        running.Files.Zip(_settledFingerprints).All(file => ReadFile(file.First).AsSpan().SequenceEqual(file.Second));
+        _paths.Zip(_settledFingerprints).All(file => ReadFile(file.First).AsSpan().SequenceEqual(file.Second));
 
-    private string[] GetFingerprints() => [.. running.Files.Select(GetFingerprint)];
+    private string[] GetFingerprints() => [.. _paths.Where(_usedFiles.Contains).Select(GetFingerprint)];
 
     private bool AreFilesApplied() => GetFingerprints().SequenceEqual(_appliedFingerprints);
 
@@ -163,6 +171,9 @@ internal sealed partial class ConfigurationReloader(
         foreach (GroupOptions group in next.Node.Groups) Apply(next, group.Clone(), applied, pending);
         _appliedFingerprints = fingerprints;
         _appliedGroups = next.Groups;
+
+        // An added file counts as changed, so its secrets wait for another reload, which records its fingerprint.
+        _usedFiles.UnionWith(next.Files);
 
         bool isNews = applied.Count > 0 || isRequested || _problem is not null;
         _problem = null;

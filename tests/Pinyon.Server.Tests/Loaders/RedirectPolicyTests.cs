@@ -43,8 +43,11 @@ public sealed class RedirectPolicyTests
             if (Policy.FindRefusal(target, HttpStatusCode.Found, hasLeftOrigin: false) is { } refusal)
             {
                 (refusal.IsFailure, refusal.IsRefusal).ShouldBe((true, false), location);
-                bool isInHost = target.Host.Contains("s3cr3t");
-                refusal.Message.Contains("s3cr3t").ShouldBe(isInHost, location);
+
+                // A message may name the host and, on the origin itself, the folder.
+                string path = target.AbsolutePath;
+                string named = target.Host + (Origin.IsSameOrigin(target) ? path[..(path.LastIndexOf('/') + 1)] : "");
+                refusal.Message.Contains("s3cr3t").ShouldBe(named.Contains("s3cr3t"), location);
                 continue;
             }
 
