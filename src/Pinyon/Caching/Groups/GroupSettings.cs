@@ -169,7 +169,7 @@ internal static class GroupSettings
         OptionalSwitch.Bind(nameof(GroupOptions.NearCacheRepeatedReads),
             group => group.NearCacheRepeatedReads, (group, value) => group.NearCacheRepeatedReads = value,
             "Whether a node with free memory also copies any key that it reads twice within ten seconds. It is on "
-            + "with an origin, unless `near-cache-min-reads` is set."),
+            + "with an origin, unless `near-cache-min-reads` is set or `request-timeout` is below 2.5 seconds."),
     ];
 
     /// <summary>The settings whose differences between members are reported.</summary>
