@@ -30,7 +30,7 @@ internal interface IConnectionTransport : IDisposable
     /// </summary>
     int Send(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Sends a head and a value together, or returns 0 if the transport needs the value in its buffer.</summary>
+    /// <summary>Sends a head and a value together, or returns 0 if the value must be buffered first.</summary>
     int SendSegments(ReadOnlySpan<byte> head, in ReadOnlySequence<byte> value) => 0;
 
     /// <summary>

@@ -29,7 +29,8 @@ internal sealed record MessageKind(
     [
         Create<HelloMessage>(
             "hello",
-            bytes => HelloMessage.Read(bytes, out HelloMessage? hello, out _) is FrameReadStatus.Complete ? hello : null,
+            bytes =>
+                HelloMessage.Read(bytes, out HelloMessage? hello, out _) is FrameReadStatus.Complete ? hello : null,
             (hello, writer) => writer.Write(hello.ToBytes()),
             [Hello, Hello with { ListsOtherMembers = false }, Hello with { HasClientRole = false }]),
         Create<object>(

@@ -63,7 +63,8 @@ public sealed class UncommittedValueTests
         VirtualNode owner = cluster.GetOwner("k");
 
         owner.GetGroup().Api.TryReserveValue("k", Metadata, 64 << 10).ShouldBeNull();
-        cluster.Nodes.Single(node => node != owner).GetGroup().Api.TryReserveValue("k", Metadata, Length).ShouldBeNull();
+        cluster.Nodes.Single(node => node != owner).GetGroup()
+            .Api.TryReserveValue("k", Metadata, Length).ShouldBeNull();
         return Task.CompletedTask;
     });
 
