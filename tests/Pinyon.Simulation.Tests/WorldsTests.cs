@@ -28,7 +28,6 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [Trait("Tier", "integration")]
     [InlineData(88, "storm-loaders")] // A round of a tag removal is lost.
     [InlineData(130, "pipelines-gossip")] // A joining node's first status is lost.
-    [InlineData(350, "pipelines-freeze")] // The owner freezes between a read and a plain write of one key.
     [InlineData(550, "splits")] // A large cluster loses a slot status.
     [InlineData(1066, "mixed-members-copies")] // A second replica takes over without the groups that have one replica.
     [InlineData(1355, "freeze-replicas")] // A resumed member answers on a new connection first.

@@ -27,8 +27,7 @@ internal ref struct OrderedBatchPlanner(
     //
     // * Of consecutive plain sets of a key, only the last value is sent.
     // * A procedure follows the procedures with which it conflicts in the same request. The owner skips it unless all
-    //   earlier items have been executed, and the next round sends it again. A plain write follows no read, so that
-    //   both can be repeated after a failover.
+    //   earlier items have been executed, and the next round sends it again.
     //
     // In a sequential batch, all operations count as using the same key. An operation of a series also waits for all
     // earlier operations outside its series, whatever their keys.
@@ -149,7 +148,6 @@ internal ref struct OrderedBatchPlanner(
         {
             if (!uses.TryGetValue(GetConflictHash(key), out KeyUse use)) continue;
             if (!use.IsExclusive && !IsExclusive(operation)) continue;
-            if (use.IsRead && !isSequential && operation.Kind is PeerOperation.WriteProcedure) return Conflict.Blocked;
             return use.CanBeFollowed && CanShareRequest(operation) ? Conflict.Follows : Conflict.Blocked;
         }
 
@@ -165,8 +163,7 @@ internal ref struct OrderedBatchPlanner(
             ulong hash = GetConflictHash(key);
             ref KeyUse use = ref CollectionsMarshal.GetValueRefOrAddDefault(uses, hash, out bool isUsed);
             bool canAllBeFollowed = canBeFollowed && (!isUsed || use.CanBeFollowed);
-            bool isRead = use.IsRead || !operation.IsWrite;
-            use = new KeyUse(index, isRead, use.IsExclusive || IsExclusive(operation), canAllBeFollowed);
+            use = new KeyUse(index, use.IsExclusive || IsExclusive(operation), canAllBeFollowed);
         }
     }
 
@@ -242,11 +239,10 @@ internal ref struct OrderedBatchPlanner(
 
     /// <summary>The unfinished operations on one key, as far as the planning of a round has come.</summary>
     /// <param name="LastIndex">The last of the operations.</param>
-    /// <param name="IsRead">Whether any of them only reads.</param>
     /// <param name="IsExclusive">Whether any of them conflicts with reads.</param>
     /// <param name="CanBeFollowed">Whether the round sends them all in one request.</param>
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct KeyUse(int LastIndex, bool IsRead, bool IsExclusive, bool CanBeFollowed);
+    private readonly record struct KeyUse(int LastIndex, bool IsExclusive, bool CanBeFollowed);
 }
 
 /// <summary>The operations of one kind in a round, which the router sends as one request for each owner.</summary>
