@@ -22,11 +22,15 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     private int _frameStart; // The offset of the frame that is being added.
     private int _end;
     private int _sentBytes; // The bytes at the start of the only block that AddAndSend has sent.
+    private int _rentedBytes;
 
     public FrameBuffer() => _currentBlock = _firstBlock;
 
     /// <summary>The total size of all buffered frames, in bytes.</summary>
     public int Length { get; private set; }
+
+    /// <summary>The memory that the frames occupy, in bytes. A rented block counts in full.</summary>
+    public int Size => Math.Max(Length, _rentedBytes);
 
     public int BlockCount => _fullBlocks.Count + 1;
 
@@ -136,6 +140,7 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
         int movedLength = _end - keptLength;
         long needed = Math.Max(BlockSize, Math.Max(2L * movedLength, (long)movedLength + count));
         byte[] next = ByteArrays.Rent((int)Math.Min(needed, Array.MaxLength));
+        _rentedBytes += next.Length;
         _currentBlock.AsSpan(keptLength, movedLength).CopyTo(next);
         if (keptLength > 0) _fullBlocks.Add(new ArraySegment<byte>(_currentBlock, 0, keptLength));
         else Return(_currentBlock);
@@ -146,6 +151,8 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
 
     private void Return(byte[] block)
     {
-        if (block != _firstBlock) ByteArrays.Return(block);
+        if (block == _firstBlock) return;
+        _rentedBytes -= block.Length;
+        ByteArrays.Return(block);
     }
 }

@@ -81,8 +81,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     /// <summary>The number of bytes that are queued behind the write in progress.</summary>
     public int QueuedBytes => Volatile.Read(ref _queued).Length;
 
-    /// <summary>The total size in bytes of the buffered frames, including the write in progress.</summary>
-    public long BufferedBytes => (long)QueuedBytes + Volatile.Read(ref _sending).Length;
+    /// <summary>The memory in bytes that the buffered frames occupy, including the write in progress.</summary>
+    public long BufferedBytes => (long)Volatile.Read(ref _queued).Size + Volatile.Read(ref _sending).Size;
 
     /// <summary>The number of bytes whose writing to the stream has begun.</summary>
     public long BytesSent { get; private set; }

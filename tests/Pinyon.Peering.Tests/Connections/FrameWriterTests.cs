@@ -58,6 +58,19 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
+    public void An_unsent_frame_counts_with_its_whole_block_until_it_is_sent()
+    {
+        using var stream = new WatchedStream();
+        byte[] reply = new byte[FrameBuffer.FirstBlockSize];
+
+        _writer.TryAdd(1, FrameType.Reply, reply, static (bytes, writer) => writer.Write(bytes)).ShouldBeTrue();
+
+        _writer.BufferedBytes.ShouldBe(FrameBuffer.BlockSize);
+        _writer.Open(stream, hello: default, watermarks: []);
+        _writer.BufferedBytes.ShouldBe(0);
+    }
+
+    [Fact]
     public void Requests_added_while_a_flush_is_queued_are_sent_in_one_write()
     {
         Queue<IThreadPoolWorkItem> flushes = [];
