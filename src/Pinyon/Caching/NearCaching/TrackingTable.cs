@@ -346,7 +346,7 @@ internal sealed class TrackingTable : IDisposable
     private bool IsWithin(long limit) => _memory.UsedBytes <= limit
         && Count < Volatile.Read(ref _entries) + (limit / SurplusRecordsDivisor / BytesPerRecord);
 
-    // Before it grows the stripe or refuses, it sweeps the stripe, but at most once per second.
+    // A full stripe is swept before it grows or a copy is refused, but at most once per second.
     private bool TryMakeSpace(Stripe stripe, GrantReason reason, long now)
     {
         long limit = GetLimit(reason);
