@@ -51,9 +51,10 @@ public sealed class LocalHitTests
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(4));
         await rows.GetManyAsync(ids);
         foreach (int id in ids) _origin[id] = Deleted + 1;
+        long earlierHits = cluster.Nodes[0].GetGroup("rows").Api.L2.Counters.L1Hits.Value;
 
         foreach (int id in ids) (await rows.GetAsync(id)).ShouldBeNull();
-        cluster.Nodes[0].GetGroup("rows").Api.L2.Counters.L1Hits.Value.ShouldBe(KeyCount);
+        cluster.Nodes[0].GetGroup("rows").Api.L2.Counters.L1Hits.Value.ShouldBe(earlierHits + KeyCount);
 
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
         foreach (int id in ids) (await rows.GetAsync(id)).ShouldBe(new Row(Deleted + 1));

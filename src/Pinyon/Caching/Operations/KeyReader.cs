@@ -48,6 +48,9 @@ internal sealed class KeyReader(
         (!item.Tags.IsDefaultOrEmpty && removal.Affects(TagList.Encode(item.Tags)))
         || reader.IsAffectedBy([removal], item.Key));
 
+    /// <summary>Describes a key's entry without its value. Counts nothing.</summary>
+    public EntryHeader Peek(in CacheKey key) => reader.Peek(key);
+
     /// <summary>Returns whether a read of a key would miss. Counts nothing.</summary>
     public bool IsMissing(in CacheKey key) => reader.Peek(key).IsMissing;
 

@@ -100,7 +100,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
                 share.Dispose();
                 FlightWaiter[] waiters = await LoadAsync(request, missing, cancellationToken);
-                reply.AddLoaded(missing, [.. missing.Zip(waiters, (i, waiter) => ToLoadResult(request, i, waiter))]);
+                reply.AddLoaded(missing, ToLoadResults(request, caller, missing, waiters));
                 share = await ReserveLoadedAsync(request, caller, reply, waiters[0], cancellationToken)
                     ?? reply.RejectValues();
             }
@@ -172,6 +172,33 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             Nesting = item.ReadOptions?.Nesting ?? LoadNesting.None,
             PresentedTicket = item.ReadOptions?.LoadTicket ?? 0,
         };
+    }
+
+    private PeerResult[] ToLoadResults(PeerRequest request, Caller caller, List<int> indexes, FlightWaiter[] waiters) =>
+    [
+        .. indexes.Zip(waiters, (index, waiter) =>
+            GrantLoadedCopy(caller, request.Items[index], waiter.Flight, ToLoadResult(request, index, waiter))),
+    ];
+
+    // The key may have changed since its load was stored. So, like a hit, this registers the copy and then reads the
+    // entry. It grants the copy only if that entry is still the loaded one.
+    private PeerResult GrantLoadedCopy(Caller caller, in PeerItem item, Flight? flight, in PeerResult result)
+    {
+        bool isWholeValue = result is { Status: PeerStatus.Found, Metadata: null };
+        bool isNegative = result.Status is PeerStatus.NotFound && item.IsForL1;
+        bool canCopy = caller.ReadLease is not null && (isWholeValue || isNegative);
+        if (!canCopy || flight is not { IsStored: true }) return result;
+        if (group.KeyReader.IsMissing(item.Key) || !TryGrant(caller, item)) return result;
+
+        EntryHeader entry = group.KeyReader.Peek(item.Key);
+        bool isUnchanged = isNegative
+            ? entry.State is EntryState.NegativeHit && entry.Version == flight.Version
+            : entry.VisibleVersion == result.Version;
+        if (!isUnchanged || entry.IsExpired) return result;
+
+        PeerResult copy =
+            isNegative ? DescribeNegative(entry) : result with { NearCacheMilliseconds = entry.GetCopyLifetime() };
+        return WithGrant(caller, item, copy, isGranted: true);
     }
 
     private PeerResult ToLoadResult(PeerRequest request, int index, FlightWaiter waiter)
@@ -253,10 +280,10 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             return moved;
         }
 
+        bool loadsNow = group.HasLoader && request.Operation is PeerOperation.Load && !postponesLoads;
         if (item.ReadOptions is { } read)
         {
             // The earlier request of a caller that continues its wait has counted the miss.
-            bool loadsNow = group.HasLoader && request.Operation is PeerOperation.Load && !postponesLoads;
             if (read.LoadTicket != 0 && loadsNow) return null;
             if (read.IsLoadOverdue && group.LoadResults.IsRefreshDue(key))
             {
@@ -265,8 +292,10 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         }
 
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
-        // to find the record and invalidate the requester's copy (see TrackingTable).
-        isGranted = TryGrant(caller, item);
+        // to find the record and invalidate the requester's copy (see TrackingTable). A load would invalidate it too,
+        // so a missing key is recorded only after its load.
+        bool awaitsLoad = loadsNow && caller.ReadLease is not null && group.KeyReader.IsMissing(key);
+        isGranted = !awaitsLoad && TryGrant(caller, item);
         if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, item, unchanged, isGranted);
         LookupOptions options = postponesLoads ? LookupOptions.NeedsEntry : LookupOptions.None;
         PeerResult result = group.KeyReader.Read(item, maxValueBytes, options, out EntryHeader entry);
