@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Ordering;
 using Pinyon.Placement;
@@ -53,6 +54,36 @@ public sealed class SharedFrameTests
 
         times.ShouldAllBe(time => time < RoundTripMilliseconds + 1);
         _received.Count(each => each.Request.Operation is PeerOperation.Load).ShouldBe(2);
+    });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_reads_of_objects_share_a_frame_unless_they_ask_for_a_copy(bool loads) => Run(async () =>
+    {
+        CacheKey[] keys = await StoreAsync(20);
+        L2Cache l2 = Callers[0].Api.L2;
+
+        L2Result[] results = await Task.WhenAll(keys.Index().Select(each =>
+            l2.ReadAsync(new(each.Item, IsForL1: each.Index == 0) { Loads = loads }, default).AsTask()));
+
+        results.ShouldAllBe(result => result.HasValue && result.Entry!.Value.Bytes.Length == 3);
+        (FrameCount, _received.Count(each => each.Request.Operation.IsNearCacheable())).ShouldBe((1, 2));
+    });
+
+    [Fact]
+    public void Batches_of_objects_share_a_frame_and_get_their_own_loads_and_errors() => Run(async () =>
+    {
+        CacheKey[][] batches = [await StoreAsync(2), [.. await StoreAsync(1), NextKey(), NextKey("failing")]];
+        L2Cache l2 = Callers[0].Api.L2;
+
+        (L2Result Result, CacheException? Error)[][] results =
+            await Task.WhenAll(batches.Select(keys => l2.LoadManyAsync(keys, isForL1: false, default).AsTask()));
+
+        FrameCount.ShouldBe(1);
+        results.SelectMany(batch => batch).Select(each => each.Error is null ? each.Result.Entry?.Status : null)
+            .ShouldBe([.. Enumerable.Repeat(CacheEntryStatus.Hit, 3), CacheEntryStatus.Loaded, null]);
+        results[1][2].Error.ShouldNotBeNull().Failure.ShouldBe(CacheFailure.LoadFailed);
     });
 
     [Fact]

@@ -17,7 +17,8 @@ internal sealed class FrameDispatcher(RequestRouter router, RequestRecorder reco
     /// </remarks>
     /// <exception cref="CacheException">The operation failed.</exception>
     public ValueTask<T> SendAsync<T>(
-        PeerOperation operation, in PeerItem item, bool streams, Func<PeerResult, T> convert, CancellationToken token)
+        PeerOperation operation, in PeerItem item, bool streams, Func<PeerResult, T> convert, CancellationToken token,
+        bool asksForCopies = true)
     {
         OpenFrameTable.FlushWriteOf(item.Key);
         bool mayHaveCopy = streams && router.LocalGroup.NearCache is { Cache.HasLargeEntries: true };
@@ -29,6 +30,7 @@ internal sealed class FrameDispatcher(RequestRouter router, RequestRecorder reco
             {
                 Deadline = router.CreateDeadline(),
                 Token = token,
+                AsksForCopies = asksForCopies,
             };
             bool isRemote = !framed.View.ServedSlots.Contains(items[0].Key.Slot);
             if (isRemote && framed.TryStart(readsNearCache: false))
@@ -38,7 +40,9 @@ internal sealed class FrameDispatcher(RequestRouter router, RequestRecorder reco
             }
         }
 
-        return router.RouteAsync(router.CreateRequest(operation, [item], streams), convert, token);
+        RoutedRequest call = router.CreateRequest(operation, [item], streams);
+        call.ReadsNearCache &= asksForCopies;
+        return router.RouteAsync(call, convert, token);
     }
 
     /// <summary>Executes one operation on the items with the given indexes, and measures it as one request.</summary>

@@ -36,6 +36,9 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
     /// <summary>Cancels the wait for the results.</summary>
     public required CancellationToken Token { get; init; }
 
+    /// <summary>Whether a repeated read asks for a copy. A caller that never reads the near cache does not.</summary>
+    public bool AsksForCopies { get; init; } = true;
+
     public string? ProcedureName => (this[0].Detail as PeerProcedure)?.Name;
 
     /// <summary>Whether each item has its final outcome, once the call has been awaited.</summary>
@@ -93,6 +96,7 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
     {
         request.View = View;
         request.Deadline = Deadline;
+        request.ReadsNearCache &= AsksForCopies;
         request.FirstBatches =
             [.. _batches.Where(each => each.FramedCount < each.Count).Select(each => each.GetRest())];
         for (int i = 0; i < indexes.Count; i++)
@@ -148,7 +152,7 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
     {
         if (View.GetOwnerLink(key.Slot) is { } owner)
         {
-            return owner.State is LinkState.Down || NearCache?.WantsCopy(owner, key.Hash) is true;
+            return owner.State is LinkState.Down || (AsksForCopies && NearCache?.WantsCopy(owner, key.Hash) is true);
         }
 
         LocalGroup group = router.LocalGroup;

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Analysis;
+using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Invalidation;
 using Pinyon.Loading;
@@ -97,6 +98,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
             WantsLoadLease = request is { WantsLoadLease: true, Batch: null },
         };
         if (request.Batch is { } batch) return ReadInBatchAsync(batch, item, cancellationToken);
+        if (!item.IsForL1 && !item.WantsLoadLease) return ReadLikeBytesAsync(item, request.Loads, cancellationToken);
         return item.WantsLoadLease && cancellationToken.CanBeCanceled
             ? ReadOrLeaseAsync(item, cancellationToken)
             : ReadOneAsync(request.Loads ? PeerOperation.Load : PeerOperation.Get, item, cancellationToken);
@@ -149,6 +151,33 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         if (read.IsCompletedSuccessfully) ReleaseLoadLease(key, (await read).LoadLease);
     }
 
+    // A read that needs nothing but the entry takes the path of a get of bytes, and so can share a frame. Without a
+    // load, it bypasses the near cache, whose copies do not tell whether a clear has expired them.
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<L2Result> ReadLikeBytesAsync(PeerItem item, bool loads, CancellationToken token)
+    {
+        PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
+        L2Result reply;
+        if (loads)
+        {
+            CacheEntry? entry = await router.Getter.GetAsync(item.Key, loads, streams: false, options: null, token);
+            reply = new(entry, entry is not null, IsExpired: false, entry?.Bytes.Length ?? 0, ChangeToken: null);
+        }
+        else
+        {
+            router.LocalGroup.Counters.Gets.Add(1);
+            RequestMeasurement? watch = node.Meter.StartRequest(PeerOperation.Get, router.LocalGroup.Name);
+            ValueTask<PeerResult> read = router.Frames.SendAsync(
+                PeerOperation.Get, item, streams: false, static result => result, token, asksForCopies: false);
+            PeerResult result = await (watch?.CompleteAsync(read, ResultTags.ForSingle) ?? read);
+            if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
+            reply = ToResult(result, changeToken: null);
+        }
+
+        (reply, CacheException? error) = CheckRemovals(loads, pending, item.Key, reply, tags: null);
+        return error is null ? reply : throw error;
+    }
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<L2Result> ReadOneAsync(
         PeerOperation operation, PeerItem item, CancellationToken cancellationToken)
@@ -190,7 +219,6 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
         // As in ReadOneAsync, create the change tokens before checking for writes.
-        router.LocalGroup.Counters.Gets.Add(items.Length);
         PeerItem.AssignSlots(items, router.LocalGroup.SlotMapping);
         NearCacheCoordinator? nearCache = router.LocalGroup.NearCache;
         EntryChangeToken?[] changeTokens =
@@ -205,7 +233,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         long sentAtEntryTime = node.GetEntryTime(sentAt);
         PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
 
-        ItemOutcome[] outcomes = await router.ExecuteBatchAsync(call, cancellationToken);
+        ItemOutcome[] outcomes = await SendManyAsync(call, cancellationToken);
         var results = new (L2Result, CacheException?)[items.Length];
         for (int i = 0; i < results.Length; i++)
         {
@@ -224,6 +252,21 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         return results;
     }
 
+    // As in ReadLikeBytesAsync, loads that ask for no copy can share a frame and use the near cache.
+    private async ValueTask<ItemOutcome[]> SendManyAsync(RoutedRequest call, CancellationToken token)
+    {
+        if (call.Operation is not PeerOperation.Load || Array.Exists(call.Items, static item => item.IsForL1))
+        {
+            router.LocalGroup.Counters.Gets.Add(call.Items.Length);
+            return await router.ExecuteBatchAsync(call, token);
+        }
+
+        BatchItem[] items = Array.ConvertAll(call.Items, static item => new BatchItem(item, item.Key));
+        List<int> indexes = [.. Enumerable.Range(0, items.Length)];
+        ForwardResult sent = await router.Frames.SendBatchAsync(call.Operation, items, indexes, call.Deadline, token);
+        return sent.IsAnsweredByFrames ? Array.ConvertAll(items, static item => item.Outcome) : sent.Outcomes;
+    }
+
     private static (L2Result Result, CacheException? Error) CheckRemovals(
         PeerOperation operation,
         PendingRemovals pending,
@@ -233,8 +276,12 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     {
         // The owner sends an entry's tags only with the permission to cache the entry.
         byte[]? tags = result.NearCacheMilliseconds > 0 ? changeToken?.Tags : null;
-        L2Result reply = ToResult(result, changeToken);
-        bool loads = operation is PeerOperation.Load;
+        return CheckRemovals(operation is PeerOperation.Load, pending, key, ToResult(result, changeToken), tags);
+    }
+
+    private static (L2Result Result, CacheException? Error) CheckRemovals(
+        bool loads, PendingRemovals pending, in CacheKey key, in L2Result reply, byte[]? tags)
+    {
         if ((reply.Entry is null && !loads) || !pending.MayAffect(key, tags)) return (reply, null);
 
         // No load may stand in for a hit with unknown tags, which can be a written value that no removal concerns.
