@@ -43,7 +43,9 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         }
 
         EntryDependencies? outer = components.BeginNestedRead();
-        ValueTask<T> read = ReadThroughAsync(call, factory, audits, outer, cancellationToken);
+        var waiter = new LocalFlightWaiter<T>(call, factory, components, cancellationToken);
+        ValueTask<T> read = ReadThroughAsync(call, factory, waiter, audits, outer, cancellationToken);
+        waiter.OnSuspended();
         return outer is null ? read : RecordFailureAsync(read, outer);
     }
 
@@ -68,12 +70,13 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
     private async ValueTask<T> ReadThroughAsync<T>(
         HybridCall call,
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        LocalFlightWaiter<T> waiter,
         bool audits,
         EntryDependencies? outer,
         CancellationToken cancellationToken)
     {
         bool isWithinOwnFactory = FactoryScope.GetDepth(components, call.KeyText) > 0;
-        using var waiter = new LocalFlightWaiter<T>(call, factory, components, cancellationToken);
+        using LocalFlightWaiter<T> leavesLoad = waiter;
         while (true)
         {
             // 1. Look up the key. Every caller does that itself, so that it sees all writes from before its call.

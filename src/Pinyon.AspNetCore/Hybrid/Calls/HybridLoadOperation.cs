@@ -51,6 +51,17 @@ internal sealed class HybridLoadOperation<T>(
     public async Task StartAsync()
     {
         _call.Batch?.Resume();
+        LocalFlightResult<T> outcome = await RunAsync();
+        bool needsForegroundLoad = outcome is FailedFlight<T> && IsRevokedInBackground;
+        if (needsForegroundLoad) components.Notices.Report(_call.KeyText, BorrowedContext);
+        _call.Batch?.Pause();
+
+        // This comes last, because the caller may continue within it.
+        components.Flights.Complete(flight, outcome, needsForegroundLoad);
+    }
+
+    private async ValueTask<LocalFlightResult<T>> RunAsync()
+    {
         using ITimer timeoutTimer =
             components.Time.CreateTimer(OnTimeout, null, components.MaxFactoryTime, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration disposal = components.Disposed.Register(flight.Cancel);
@@ -77,10 +88,7 @@ internal sealed class HybridLoadOperation<T>(
             outcome = outcome with { Dependency = Dependency.Uncacheable with { Notice = notice } };
         }
 
-        bool needsForegroundLoad = outcome is FailedFlight<T> && IsRevokedInBackground;
-        if (needsForegroundLoad) components.Notices.Report(_call.KeyText, BorrowedContext);
-        _call.Batch?.Pause();
-        components.Flights.Complete(flight, outcome, needsForegroundLoad);
+        return outcome;
     }
 
     private async ValueTask<LocalFlightResult<T>> LoadAsync()
@@ -132,9 +140,16 @@ internal sealed class HybridLoadOperation<T>(
             components.Notices.Report(_call.KeyText, notice);
         }
 
-        return _lastLookup.Marker is { } marker && !context.IsOmitted
-            ? await CreateWriter().StoreUnderMarkerAsync(call, value, lifetime, marker)
-            : await CreateWriter().StoreAsync(call, value, lifetime, context.IsOmitted);
+        ValueTask<LocalFlightResult<T>> store = _lastLookup.Marker is { } marker && !context.IsOmitted
+            ? CreateWriter().StoreUnderMarkerAsync(call, value, lifetime, marker)
+            : CreateWriter().StoreAsync(call, value, lifetime, context.IsOmitted);
+        if (store.IsCompleted || _call.Batch is not null) return await store;
+
+        // 4. Leave the stack of the code that has completed the factory, even if the reply has just arrived.
+        LocalFlightResult<T> stored = await store.AsTask()
+            .ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        flight.EndsOnFreeThread = !components.Disposed.IsCancellationRequested;
+        return stored;
     }
 
     private bool IsCancelled => _cancellation.IsCancellationRequested || _revoked.IsCancellationRequested;
@@ -243,10 +258,9 @@ internal sealed class HybridLoadOperation<T>(
 
     private async Task<T> CallFactoryAsync(PinyonEntryContext context)
     {
-        // Yield before calling the factory, because the factory may block. The current thread may belong to a caller
-        // that must be able to time out. A miss changes threads again before it returns (see LocalFlightWaiter).
-        // Running both steps inline would save only a few percent of a miss.
-        await IoThread.LeaveAsync();
+        // The factory may block, so leave this stack first: the lease must be renewed, and the caller may time out.
+        if (flight.FactoryStart is { } start) await start.Task;
+        else await IoThread.LeaveAsync();
         _cancellation.ThrowIfCancellationRequested();
         using var running = FactoryScope.Enter(components, _call.KeyText, _dependencies, flight.Caller);
         components.Events.Report(HybridCacheEventKind.Load, _call.KeyText, _call.Tags);

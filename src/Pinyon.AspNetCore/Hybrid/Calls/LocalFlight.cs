@@ -38,6 +38,17 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// <summary>Lends the initiator's resources to the factory. It is set before the load starts.</summary>
     public FactoryCaller Caller { get; set; } = null!;
 
+    /// <summary>
+    /// Starts the factory on the initiator's thread (see <see cref="FactoryHandOver"/>), or is null if the factory
+    /// moves to another thread. It is set before the load starts.
+    /// </summary>
+    public TaskCompletionSource? FactoryStart { get; set; }
+
+    /// <summary>
+    /// Whether the load has waited for its value to be stored, and so ends on a thread that runs nothing else.
+    /// </summary>
+    public bool EndsOnFreeThread { get; set; }
+
     /// <summary>Whether the initiator has already waited for a load that failed as an orphan.</summary>
     public bool IsRetry { get; set; }
 

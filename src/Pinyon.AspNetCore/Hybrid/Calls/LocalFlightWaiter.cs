@@ -28,6 +28,7 @@ internal sealed class LocalFlightWaiter<T>(
 
     private bool _continuesInBackground;
     private bool _hasWaitedForOrphan;
+    private volatile bool _isSuspended;
 
     /// <summary>Whether this caller has waited for a load, so that its next lookup is a repetition.</summary>
     public bool HasWaited { get; private set; }
@@ -38,6 +39,9 @@ internal sealed class LocalFlightWaiter<T>(
     private LocalFlightTable Flights => components.Flights;
 
     private bool MustStayWithLoad => IsInitiator && Flights.NeedsForegroundLoad(_call.KeyText);
+
+    /// <summary>Records that the call has returned its task, so that no further step blocks the caller.</summary>
+    public void OnSuspended() => _isSuspended = true;
 
     /// <summary>Looks up the key. A first miss can take the load lease too, which saves a round trip.</summary>
     public ValueTask<TieredLookupResult<T>> LookupAsync(bool mayLoad)
@@ -61,36 +65,13 @@ internal sealed class LocalFlightWaiter<T>(
     /// <param name="lookup">The latest lookup, which has missed.</param>
     /// <param name="hasFailSafeValue">Whether the caller has a value for the case of a soft timeout.</param>
     /// <returns>False if the call's factory timeout has passed.</returns>
-    public async ValueTask<bool> WaitAsync(TieredLookupResult<T> lookup, bool hasFailSafeValue)
+    public FactoryHandOver WaitAsync(in TieredLookupResult<T> lookup, bool hasFailSafeValue)
     {
         HasWaited = true;
         Task signal = Attach(lookup);
         if (!IsInitiator) _call.Batch?.Pause();
-        TimeSpan timeout = GetRemainingTimeout(hasFailSafeValue);
-        bool isSignaled;
-        try
-        {
-            isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
-
-            // Leaving would cancel the factory's command, and so abort this caller's transaction.
-            if (!isSignaled && IsInitiator && _flight!.Caller.LendsTransaction)
-            {
-                isSignaled =
-                    await signal.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, cancellationToken);
-            }
-        }
-        finally
-        {
-            if (IsInitiator && _call.Batch is null) await _flight!.Caller.LeaveAsync();
-        }
-
-        if (!isSignaled && IsInitiator) _flight!.Caller.ThrowIfTransactionInterrupted();
-
-        // Yield the thread that completed the load, because it resumes all waiting callers one after another.
-        // Otherwise a caller that blocks would delay the other callers.
-        await Task.Yield();
-        _continuesInBackground = !isSignaled && _call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
-        return isSignaled;
+        ValueTask<bool> wait = WaitAsync(signal, GetRemainingTimeout(hasFailSafeValue));
+        return new FactoryHandOver(wait, IsInitiator ? _flight!.FactoryStart : null);
     }
 
     /// <summary>Returns the load's result, or null if this caller must not use it, and has to start over.</summary>
@@ -133,6 +114,35 @@ internal sealed class LocalFlightWaiter<T>(
         Flights.Leave(_flight, IsInitiator, _continuesInBackground);
     }
 
+    private async ValueTask<bool> WaitAsync(Task signal, TimeSpan timeout)
+    {
+        bool isSignaled;
+        try
+        {
+            isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
+
+            // Leaving would cancel the factory's command, and so abort this caller's transaction.
+            if (!isSignaled && IsInitiator && _flight!.Caller.LendsTransaction)
+            {
+                isSignaled =
+                    await signal.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, cancellationToken);
+            }
+        }
+        finally
+        {
+            if (IsInitiator && _call.Batch is null) await _flight!.Caller.LeaveAsync();
+        }
+
+        if (!isSignaled && IsInitiator) _flight!.Caller.ThrowIfTransactionInterrupted();
+
+        // Yield the thread that completed the load, because it resumes all waiting callers one after another.
+        // Otherwise a caller that blocks would delay the other callers, or the code that has ended the wait.
+        bool keepsThread = isSignaled && IsInitiator && _flight is { EndsOnFreeThread: true, WaiterCount: 1 };
+        if (!keepsThread) await Task.Yield();
+        _continuesInBackground = !isSignaled && _call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
+        return isSignaled;
+    }
+
     // Returns the task that ends this caller's wait.
     private Task Attach(in TieredLookupResult<T> lookup)
     {
@@ -160,6 +170,10 @@ internal sealed class LocalFlightWaiter<T>(
         flight.InitiatorCancellation = cancellationToken;
         flight.IsRetry = _hasWaitedForOrphan;
         if (lookup.LoadLease != 0) flight.ValidThroughSequence = _lookupSequence;
+
+        // With the lookup's lease, the factory is the next step. It may have the thread on which a hit would return.
+        bool isThreadFree = _isSuspended && !IoThread.IsInUse;
+        if (isThreadFree && lookup is { IsHit: false, LoadLease: not 0 }) flight.FactoryStart = new();
         _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
         return flight;
     }
