@@ -43,7 +43,28 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
         reads.ShouldBe([reads[0], reads[0]]);
         reads[0].ShouldContain("Shelf");
         reads[0].ShouldNotContain("SaleEnds");
+        reads[0].Split(';').Count(statement => statement.Contains("Offers")).ShouldBe(1);
         shop.GetNotices().ShouldBeEmpty();
+    }
+
+    [Theory]
+    [InlineData("t text")]
+    [InlineData("acl aclitem")]
+    public async Task A_column_named_like_the_alias_or_without_a_binary_format_keeps_saves_precise(string column)
+    {
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.PostgreSql));
+        await using ShopContext admin = shop.OpenUnobserved();
+        await admin.Database.GetDbConnection().ExecuteAsync($"""ALTER TABLE "Offers" ADD {column}""");
+
+        // The first saves learn the table's columns. A model remembers them, so leave the main one to the other tests.
+        foreach (int id in new[] { 1, 2 }) await SetPriceAsync(shop, id, usesOtherModel: true);
+        await CountExpensiveAsync(shop, shelf: 1);
+        int count = await CountExpensiveAsync(shop, shelf: 2);
+
+        await SetPriceAsync(shop, id: 4, usesOtherModel: true);
+
+        (await CountExpensiveAsync(shop, shelf: 2)).ShouldBe(count + 1);
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("shelf:1")).Found.ShouldBeTrue();
     }
 
     [Theory]

@@ -14,14 +14,20 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// <remarks>
 /// The first one fetches the columns that are known to hold integers or GUIDs. The second one lists the columns that
 /// the table has now, because another model can query by a column that this one lacks. If it shows a further such
-/// column, the rows remain unread, and later queries fetch that column too. In SQLite, any column can
-/// hold any type, so one statement fetches them all.
+/// column, the rows remain unread, and later queries fetch that column too. PostgreSQL does both in one statement.
+/// In SQLite, any column can hold any type, so one statement fetches them all.
 /// </remarks>
 internal sealed class NewValueQuery
 {
     // MariaDB executes the first comment, and MySQL the second one, whose shortest timeout is a second.
     private const string MariaDbNoWait = "/*M! SET STATEMENT lock_wait_timeout = 0 FOR */";
     private const string MySqlShortWait = "/*+ SET_VAR(lock_wait_timeout = 1) */";
+
+    /// <summary>PostgreSQL's error for any row of a result with a type that has no binary format.</summary>
+    private const string UndefinedFunction = "42883";
+
+    /// <summary>The tables that have a column of such a type, and so need the second statement.</summary>
+    private static readonly ConditionalWeakTable<ITable, object?> TablesWithTextOnlyType = [];
 
     /// <summary>The names of the columns to fetch, for each table.</summary>
     private static readonly ConditionalWeakTable<ITable, string[]> KnownColumns = [];
@@ -73,6 +79,15 @@ internal sealed class NewValueQuery
             return [new(OnRow: AddRow), new(OnRow: AddShownColumn)];
         }
 
+        if (_provider is ProviderNames.PostgreSql && !TablesWithTextOnlyType.TryGetValue(_table, out _))
+        {
+            // The null row adds the names and types of all columns to the result, and none of their values. A cast to
+            // the table's row type would find the built-in type instead, for a table with a name such as "line".
+            command.CommandText +=
+                $"SELECT {columns}, (CASE WHEN false THEN t.* END).* FROM {table} t WHERE {condition};";
+            return [new(OnStart: AddResultColumns, OnRow: AddRow)];
+        }
+
         // The first hint overrides the isolation level that a pooled connection has kept.
         if (_provider is ProviderNames.SqlServer) table += " WITH (READCOMMITTED, NOWAIT)";
         command.CommandText += $"SELECT {columns} FROM {table} WHERE {condition};SELECT * FROM {table} WHERE 1 = 0;";
@@ -88,7 +103,11 @@ internal sealed class NewValueQuery
     }
 
     /// <summary>Forgets the columns that the model lacks, because one of them may have been dropped.</summary>
-    public void Fail() => KnownColumns.Remove(_table);
+    public void Fail(Exception error)
+    {
+        KnownColumns.Remove(_table);
+        if (error is DbException { SqlState: UndefinedFunction }) TablesWithTextOnlyType.TryAdd(_table, null);
+    }
 
     private string FormatCondition(DbCommand command, string key)
     {
@@ -110,7 +129,8 @@ internal sealed class NewValueQuery
     private void AddRow(DbDataReader row)
     {
         _rowCount++;
-        for (int index = 0; index < row.FieldCount; index++)
+        int valueCount = IsSqlite ? row.FieldCount : _columns.Length;
+        for (int index = 0; index < valueCount; index++)
         {
             string name = IsSqlite ? row.GetName(index) : _columns[index];
             IColumn? column = _table.FindColumn(name);

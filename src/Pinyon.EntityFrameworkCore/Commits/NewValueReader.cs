@@ -37,10 +37,10 @@ internal static class NewValueReader
         {
             await SideQuery.RunAsync(context, command => Prepare(context, command, queries), isAsync);
         }
-        catch (Exception)
+        catch (Exception error)
         {
             // The commit has succeeded, and unread rows only invalidate more.
-            Array.ForEach(queries, query => query.Fail());
+            Array.ForEach(queries, query => query.Fail(error));
             return;
         }
 

@@ -25,6 +25,25 @@ public sealed class RealThreadsTests
     }
 
     [Fact]
+    public async Task A_removal_by_tag_resumes_its_caller_on_the_thread_pool()
+    {
+        await using var apps = new Instances(1, 1, 1);
+        await apps.StartAsync(pinyon => pinyon.AddHybridCache());
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+
+        await Task.Run(
+            async () =>
+            {
+                for (int i = 0; i < 20; i++)
+                {
+                    await apps.Service<PinyonHybridCache>(0).RemoveByTagAsync($"tag{i}", cancellation);
+                    (Thread.CurrentThread.IsThreadPoolThread, SynchronizationContext.Current).ShouldBe((true, null));
+                }
+            },
+            cancellation);
+    }
+
+    [Fact]
     public async Task The_upper_bound_of_the_coarse_clock_is_not_behind_the_exact_time()
     {
         var exact = new MonotonicTime(TimeProvider.System);

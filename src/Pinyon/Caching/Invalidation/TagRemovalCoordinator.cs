@@ -137,6 +137,9 @@ internal sealed class TagRemovalCoordinator(
         TagRemovalParticipant participant, IReadOnlyList<MemberLink> links, PeerRequest request)
     {
         Task<bool> local = participant.PrepareAsync(request).AsTask();
+
+        // Handle the replies where they arrive. Only the last one wakes a thread, to resume this method's caller.
+        InlineContext.Enter();
         bool[] areConfirmed = await new RemovalAnnouncer(group, views, node).WhenAllAsync(links, TrySendAsync);
         return await local
             && !areConfirmed.Contains(false)
@@ -172,6 +175,7 @@ internal sealed class TagRemovalCoordinator(
         try
         {
             participant.Commit(request);
+            InlineContext.Enter();
             await Task.WhenAll(links.Select(SendAsync));
         }
         finally
