@@ -19,6 +19,9 @@ switch (args)
     case ["groups", var name, .. var members]:
         await GroupWorkloads.ServeAsync(name, members);
         return 0;
+    case ["remote-gets", var name, .. var members]:
+        await RemoteGetWorkloads.ServeAsync(name, members);
+        return 0;
     case ["memorycache"]:
         await Worker.ServeAsync(workload => Task.FromResult(GroupWorkloads.CreateForMemoryCache(workload)));
         return 0;
