@@ -63,7 +63,7 @@ internal sealed partial class LoaderChecker(
             result.Status is LoadStatus.Found or LoadStatus.NotFound,
             result.Status switch
             {
-                LoadStatus.Found => $"The key '{setting.CheckKey}' has {result.Bytes.Length} bytes.",
+                LoadStatus.Found => $"The key '{setting.CheckKey}' has {GetLength(result)} bytes.",
                 LoadStatus.NotFound => $"The origin is reachable, and has no key '{setting.CheckKey}'.",
                 LoadStatus.TimedOut =>
                     $"No response within {Quantity.FormatDuration(group.LoadTimeout)} (load-timeout).",
@@ -73,6 +73,9 @@ internal sealed partial class LoaderChecker(
                 ? "The value is not cached, because its tags are malformed, too long or too many."
                 : groups.FindQuirks(group.Name)?.Note);
     }
+
+    private static long GetLength(LoadResult found) =>
+        found.Type is EntryType.File ? FileDescription.Decode(found.Bytes)!.Length : found.Bytes.Length;
 
     private static async Task<LoadResult> LoadAsync(
         GroupOptions group, string key, TimeProvider time, CancellationToken cancellationToken)

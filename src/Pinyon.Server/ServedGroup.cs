@@ -1,8 +1,10 @@
 using Pinyon.FrontEnds;
 using Pinyon.Scans;
 using Pinyon.Server.Api;
+using Pinyon.Server.Files;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Values;
 
 namespace Pinyon.Server;
 
@@ -15,8 +17,9 @@ namespace Pinyon.Server;
 /// invalid request throws <see cref="ApiException"/>, and a failure of the cache throws <see cref="CacheException"/>.
 /// </remarks>
 /// <param name="group">The cache group.</param>
+/// <param name="files">Opens the values that are cached in slices.</param>
 /// <param name="shutdown">Cancelled when the server closes its client connections.</param>
-internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown = default)
+internal sealed class ServedGroup(CacheGroup group, FileOpener files, CancellationToken shutdown)
 {
     /// <summary>The number of tags that a request removes at once. They share one or two broadcasts.</summary>
     private const int MaxConcurrentRemovals = 64;
@@ -60,15 +63,23 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
     /// <paramref name="buffer"/>. The entry's bytes are then valid only as long as the buffer has its array.
     /// </summary>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token) =>
-        group.Api.OpenIntoAsync(key, load, buffer, token);
+        group.Api.OpenIntoAsync(key, load, acceptsFile: false, buffer, token);
 
-    /// <summary>
-    /// Opens a value for reading from <paramref name="start"/>. With <c>^0</c>, only the metadata is of use.
-    /// </summary>
+    /// <summary>Also returns the description of a file, which <see cref="OpenFileAsync"/> then opens.</summary>
+    public ValueTask<CacheEntry?> GetValueOrFileAsync(CacheKey key, ValueBuffer buffer, CancellationToken token) =>
+        group.Api.OpenIntoAsync(key, load: true, acceptsFile: true, buffer, token);
+
+    /// <inheritdoc cref="FileOpener.OpenAsync"/>
+    public ValueTask<CacheEntryStream?> OpenFileAsync(CacheKey key, CacheEntry description, CancellationToken token) =>
+        files.OpenAsync(group, new ValueRead(key, ByteRange.All, Load: true), description, token);
+
+    /// <summary>Opens a value or a file for reading from the start of a range.</summary>
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
-    public ValueTask<CacheEntryStream?> OpenAsync(
-        CacheKey key, Index start, bool load, CancellationToken cancellationToken) =>
-        group.Api.OpenAtAsync(key, load, start, cancellationToken);
+    public async ValueTask<CacheEntryStream?> OpenAsync(ValueRead read, CancellationToken token)
+    {
+        CacheEntry? found = await group.Api.OpenValueOrFileAsync(read.Key, read.Load, read.Range.Start, token);
+        return await files.OpenAsync(group, read, found, token);
+    }
 
     /// <summary>
     /// Gets the entry for a key, or the key's load lease if the key is missing. Waits while another caller holds the
@@ -207,9 +218,11 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
     }
 
     /// <summary>Opens a string or the encoded value of a Redis collection, without loading a missing key.</summary>
-    /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
+    /// <returns>A stream that the caller must dispose, or null if the key is not found or holds a file.</returns>
     public async ValueTask<CacheEntryStream?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
-        await group.Api.OpenAnyTypeAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
+        await group.Api.OpenAnyTypeAsync(key, cancellationToken) is { Type: not EntryType.File } entry
+            ? new CacheEntryStream(entry)
+            : null;
 
     /// <summary>Removes the entries with any of the tags, or the keys with a prefix, on every member.</summary>
     public ValueTask InvalidateAsync(string[]? tags, string? prefix, CancellationToken cancellationToken)

@@ -10,6 +10,7 @@ using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.Server.Files;
 using Pinyon.Server.Grpc;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
@@ -160,8 +161,11 @@ internal static class ServerHost
     {
         services.AddSingleton<ShutdownSignal>();
         services.AddHostedService(provider => provider.GetRequiredService<ShutdownSignal>());
+        services.AddSingleton<FileOpener>();
         services.AddSingleton(provider => new ServedGroupDirectory(
-            provider.GetRequiredService<PinyonNode>(), provider.GetRequiredService<ShutdownSignal>().Token));
+            provider.GetRequiredService<PinyonNode>(),
+            provider.GetRequiredService<FileOpener>(),
+            provider.GetRequiredService<ShutdownSignal>().Token));
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.RequestMemory);
         services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.ClientLoads);

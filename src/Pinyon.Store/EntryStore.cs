@@ -76,7 +76,7 @@ internal sealed class EntryStore : IDisposable
     /// <param name="options">The store's limits and eviction policy.</param>
     /// <param name="share">The share to which the store's memory is charged.</param>
     /// <param name="fraction">
-    /// The store's fraction of the share's guarantee. The fractions of a share's stores must add up to at most 1.
+    /// The store's fraction of the share's guarantee. Fractions that add up to more than 1 are scaled down.
     /// </param>
     /// <exception cref="ArgumentException">The options are invalid.</exception>
     public EntryStore(StoreOptions options, BudgetShare share, double fraction)

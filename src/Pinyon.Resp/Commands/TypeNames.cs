@@ -12,15 +12,16 @@ internal static class TypeNames
         EntryType.Set => "set",
         EntryType.SortedSet => "zset",
         EntryType.List => "list",
+        EntryType.File => "file",
         _ => "string",
     };
 
-    /// <summary>Returns the type with the given name in any case, or null if there is none.</summary>
+    /// <summary>Returns Redis's type with the given name in any case, or null if there is none.</summary>
     public static EntryType? Find(ReadOnlySpan<byte> name)
     {
         foreach (EntryType type in Enum.GetValues<EntryType>())
         {
-            if (Ascii.EqualsIgnoreCase(name, Get(type))) return type;
+            if (type is not EntryType.File && Ascii.EqualsIgnoreCase(name, Get(type))) return type;
         }
 
         return null;

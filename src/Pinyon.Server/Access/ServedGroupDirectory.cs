@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Frozen;
 using Pinyon.Configuration;
 using Pinyon.FrontEnds;
+using Pinyon.Server.Files;
 
 namespace Pinyon.Server.Access;
 
@@ -10,15 +11,16 @@ namespace Pinyon.Server.Access;
 /// end cannot reach a group without checking the client's token.
 /// </summary>
 /// <param name="node">The node that has the groups.</param>
+/// <param name="files">Opens the values that are cached in slices.</param>
 /// <param name="shutdown">Cancelled when the server closes its client connections.</param>
-internal sealed class ServedGroupDirectory(PinyonNode node, CancellationToken shutdown)
+internal sealed class ServedGroupDirectory(PinyonNode node, FileOpener files, CancellationToken shutdown)
 {
     /// <summary>The declared groups, except for the databases db1 to db15, which are looked up on each use.</summary>
     private readonly FrozenDictionary<string, ServedGroup>.AlternateLookup<ReadOnlySpan<char>> _groups =
         node.Api.Groups.Names
             .Where(name => !DatabaseNames.IsNumbered(name))
             .ToFrozenDictionary(
-                name => name, name => new ServedGroup(node.GetGroup(name), shutdown), StringComparer.Ordinal)
+                name => name, name => new ServedGroup(node.GetGroup(name), files, shutdown), StringComparer.Ordinal)
             .GetAlternateLookup<ReadOnlySpan<char>>();
 
     /// <summary>The groups that a reload of the configuration has added, from their first use.</summary>
@@ -50,7 +52,7 @@ internal sealed class ServedGroupDirectory(PinyonNode node, CancellationToken sh
 
     /// <summary>Returns a group that only others declare, or null. <see cref="Open"/> must have allowed it.</summary>
     public ServedGroup? FindUndeclared(string group) =>
-        node.Api.Groups.OpenUndeclared(group) is { } found ? new ServedGroup(found, shutdown) : null;
+        node.Api.Groups.OpenUndeclared(group) is { } found ? new ServedGroup(found, files, shutdown) : null;
 
     /// <inheritdoc cref="CacheGroupTable.IsForClients"/>
     public bool IsForClients(string group) => node.Api.Groups.IsForClients(group);
@@ -60,11 +62,12 @@ internal sealed class ServedGroupDirectory(PinyonNode node, CancellationToken sh
         if (_groups.TryGetValue(group, out ServedGroup? declared)) return declared;
         if (DatabaseNames.FindNumber(group) is { } number)
         {
-            return new ServedGroup(node.GetGroup(DatabaseNames.All[number]), shutdown);
+            return new ServedGroup(node.GetGroup(DatabaseNames.All[number]), files, shutdown);
         }
 
         if (_added.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(group, out ServedGroup? added)) return added;
         string name = group.ToString();
-        return node.Api.Groups.IsDeclared(name) ? _added[name] = new ServedGroup(node.GetGroup(name), shutdown) : null;
+        if (!node.Api.Groups.IsDeclared(name)) return null;
+        return _added[name] = new ServedGroup(node.GetGroup(name), files, shutdown);
     }
 }

@@ -1,3 +1,5 @@
+using Pinyon.Values;
+
 namespace Pinyon.Server.Api;
 
 /// <summary>
@@ -130,8 +132,13 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
     };
 
     /// <summary>Returns the explanation for a client, which for a failed load includes the cause.</summary>
-    public string Explain(CacheException failure) =>
-        this == LoadFailed && LoadFailureCauses.Find(failure.Message) is { } cause ? $"{Message} {cause}" : Message;
+    public string Explain(CacheException failure)
+    {
+        if (failure.Message is FileDescription.NotAValueMessage) return failure.Message;
+        return this == LoadFailed && LoadFailureCauses.Find(failure.Message) is { } cause
+            ? $"{Message} {cause}"
+            : Message;
+    }
 
     /// <summary>Returns the error for one key of a batch get.</summary>
     public static ApiError FromBatchRead(CacheFailure failure) =>

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Pinyon.Server.Files;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Server.Api;
@@ -25,6 +26,8 @@ internal static partial class LoadFailureCauses
         "^(?:The origin responded with [0-9]{3}[A-Za-z -]{0,40}"
         + $"(?:\\. (?:{OriginErrors.RateLimit}|{OriginErrors.NotFoundHint}))?"
         + "|(?:The origin's response|The query's value) has more than [0-9]+ bytes \\(max-value-size\\)"
+        + "(?:, and cannot be loaded in slices, because the origin [A-Za-z -]{1,40})?"
+        + $"|{FileChangedException.Text}"
         + "|The file has [0-9]+ bytes, more than the [0-9]+ allowed"
         + "|The origin's response (?:ended early|cannot be decompressed|stays encoded \\(content-encoding\\))"
         + "|The origin redirected(?: temporarily to what may be its login page)?"

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Configuration;
+using Pinyon.Server.Files;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
@@ -44,6 +45,8 @@ internal sealed class ConfiguredGroup
     private KeyTemplate _keys = KeyTemplate.WholeKey;
     private SqlQuery? _query;
     private Secret? _connection;
+    private long _sliceThreshold = long.MaxValue;
+    private int _sliceLength = FileLimits.MinSliceLength;
 
     /// <summary>
     /// Reads the settings that describe a cache group's origin, such as <c>From</c> and <c>Query</c>, from the group's
@@ -72,6 +75,7 @@ internal sealed class ConfiguredGroup
         reader.Bind("ConnectionEnv", name => Secret.FromVariable(name, input, FindConnectionError), SetConnection);
         CheckKey = reader.TryRead("CheckKey", ParseCheckKey, out string? checkKey) ? checkKey : _keys.SampleKey;
         reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
+        reader.Bind("SliceThreshold", ParseSliceThreshold, bytes => _sliceThreshold = bytes);
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
         if (isOriginValid) ValidateOrigin();
 
@@ -131,10 +135,19 @@ internal sealed class ConfiguredGroup
         _ => 1,
     };
 
-    /// <summary>Lowers the default of <see cref="MaxValueBytes"/> to what the memory plan allows.</summary>
+    private bool HasExplicitValueSize => Reader.Find("MaxValueSize") is not null;
+
+    /// <summary>The sizes of files, or null if the explicit <see cref="MaxValueBytes"/> leaves none.</summary>
+    private FileLimits? Files => HasExplicitValueSize && _sliceThreshold >= MaxValueBytes
+        ? null
+        : new FileLimits(
+            Math.Min(_sliceThreshold, MaxValueBytes), HasExplicitValueSize ? MaxValueBytes : long.MaxValue, _sliceLength);
+
+    /// <summary>Lowers the default of <see cref="MaxValueBytes"/>, and the slices, to what the plan allows.</summary>
     public void LimitDefaultValueSize(MemoryPlan plan)
     {
-        if (Reader.Find("MaxValueSize") is not null) return;
+        _sliceLength = FileLimits.GetSliceLength(plan.EntryBytes);
+        if (HasExplicitValueSize) return;
         MaxValueBytes = Math.Min(MaxValueBytes, plan.MaxBodyBytes);
         if (Database is null) return;
 
@@ -148,7 +161,11 @@ internal sealed class ConfiguredGroup
     {
         if (Directory is { } root)
         {
-            return new FileLoader(root, MaxValueBytes, Options.LoadedTimeToLive, time) { HiddenFiles = _namedFiles };
+            return new FileLoader(root, MaxValueBytes, Options.LoadedTimeToLive, time)
+            {
+                HiddenFiles = _namedFiles,
+                LargeFiles = Files,
+            };
         }
 
         if (Database is not { } kind) return new HttpLoader(GetHttpOptions(), Options, log, time);
@@ -164,6 +181,7 @@ internal sealed class ConfiguredGroup
     {
         Headers = Array.ConvertAll(_headers, header => header.Resolve()),
         Authorities = CaFile is null ? null : ReadAuthorities(CaFile.Text),
+        Files = Files,
         Rules = _rules,
     };
 
@@ -188,6 +206,9 @@ internal sealed class ConfiguredGroup
 
     private static Parsed<long> ParseMaxValueSize(string text) =>
         InRange(text, Size, "1B", Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
+
+    private static Parsed<long> ParseSliceThreshold(string text) =>
+        InRange(text, Size, "64KB", Quantity.FormatSize(DefaultMaxValueBytes));
 
     private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
 
@@ -283,6 +304,7 @@ internal sealed class ConfiguredGroup
         if (Database is not null && Reader.Find("Query") is null) Reader.Reject(Reader.Section, "needs a query");
         RejectUnless(Database is not null, "Query", "a database");
         RejectUnless(Database is not null || Origin is not null, "KeyTemplate", "a web server or a database");
+        RejectUnless(Directory is not null || Origin is not null, "SliceThreshold", "a web server or a directory");
         RejectUnless(Origin is not null, "Headers", "a web server");
         foreach (string key in ResponseRuleReader.GetUsedKeys(_rules))
         {

@@ -32,7 +32,9 @@ internal static class GroupOptionTable
         ("ConnectionEnv", null, "The name of an environment variable with the database's connection string or URL."),
         ("CheckKey", "0", "The key that is loaded to test the origin. It need not exist. With a key template, the "
             + "default has 0 for each part."),
-        ("MaxValueSize", "16MB", "The maximum size of a loaded value, up to 64MB. Lower in a small container."),
+        ("MaxValueSize", "16MB", "The maximum size of a loaded value, up to 64MB. Lower in a small container. Unless "
+            + "you set it, a larger value from a web server or a directory is served as a file."),
+        ("SliceThreshold", null, "A lower size above which a value is served as a file: 64KB to 16MB."),
         .. GroupSettings.Configurable.Select(Describe),
     ];
 

@@ -1,3 +1,4 @@
+using Pinyon.Server.Files;
 using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Configuration;
@@ -5,7 +6,7 @@ namespace Pinyon.Server.Configuration;
 /// <summary>Runs the loads of one group, and replaces its loader when a setting or a secret's file changes.</summary>
 /// <remarks>
 /// A new loader has new connections, so no connection outlives the password or the CA with which it was opened. The old
-/// loader is disposed when its last load has ended. The calls that replace the loader must not overlap.
+/// loader is disposed when its last load or download has ended. The calls that replace it must not overlap.
 /// </remarks>
 internal sealed class GroupOrigin : IDisposable
 {
@@ -23,17 +24,21 @@ internal sealed class GroupOrigin : IDisposable
         _logger = logger;
         _log = new OriginLog(group.Options.Name, logger);
         _time = time;
+        Group = group;
+        Mismatches = new MismatchMonitor(group.Options.Name, time);
         Configure(group);
     }
 
     /// <summary>The settings of the current loader.</summary>
-    public ConfiguredGroup Group => Current.Group;
+    public ConfiguredGroup Group { get; private set; }
 
     /// <summary>The current loader, for its description. Use <see cref="LoadAsync"/> to load a key.</summary>
     public IOriginLoader Loader => Current.Loader;
 
     /// <inheritdoc cref="SecretWatcher.Problem"/>
     public string? FileProblem => _secrets?.Problem;
+
+    public MismatchMonitor Mismatches { get; }
 
     private SharedLoader Current => _current!;
 
@@ -58,21 +63,35 @@ internal sealed class GroupOrigin : IDisposable
         if (Current.Descriptors.CheckSurplus()) ReplaceLoader(Group);
     }
 
-    /// <inheritdoc cref="CacheLoader"/>
-    public async ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken)
+    /// <summary>Returns the current loader, which stays usable until the caller releases it.</summary>
+    public SharedLoader Acquire()
     {
         SharedLoader shared = Current;
         while (!shared.TryAcquire()) shared = Current;
+        return shared;
+    }
+
+    /// <inheritdoc cref="CacheLoader"/>
+    public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
+        RunAsync(loader => loader.LoadAsync(key, context, cancellationToken), cancellationToken);
+
+    /// <inheritdoc cref="GroupOptions.SliceLoader"/>
+    public ValueTask<LoadResult> LoadSliceAsync(CacheKey name, LoadContext context, CancellationToken token) =>
+        RunAsync(loader => SliceLoader.LoadAsync(loader, name, context, token), token);
+
+    public void Dispose() => Loader.Dispose();
+
+    private async ValueTask<LoadResult> RunAsync(
+        Func<IOriginLoader, ValueTask<LoadResult>> load, CancellationToken cancellationToken)
+    {
+        SharedLoader shared = Acquire();
         bool hasDescriptors = false;
         try
         {
-            // Give up before the load times out, because a timeout would be blamed on the origin.
-            TimeSpan timeout = shared.Group.Options.LoadTimeout / 2;
-            hasDescriptors = await shared.Descriptors.TryAcquireAsync(timeout, cancellationToken);
-            if (!hasDescriptors) return LoadResult.Busy;
+            hasDescriptors = await shared.TryAcquireDescriptorsAsync(cancellationToken);
 
             // Nothing after the load can block, so it needs no loader thread.
-            return await shared.Loader.LoadAsync(key, context, cancellationToken).ConfigureAwait(false);
+            return hasDescriptors ? await load(shared.Loader).ConfigureAwait(false) : LoadResult.Busy;
         }
         finally
         {
@@ -81,43 +100,13 @@ internal sealed class GroupOrigin : IDisposable
         }
     }
 
-    public void Dispose() => Loader.Dispose();
-
     private void ReplaceLoader(ConfiguredGroup group)
     {
         SharedLoader? previous = _current;
-        _current = new SharedLoader(group, group.CreateLoader(_log, _time), _descriptors);
+        IOriginLoader loader = group.CreateLoader(_log, _time);
+        _current = new SharedLoader(
+            loader, group.Options, _descriptors.Add(group.Options.MaxConcurrentLoads, group.OpenFilesPerLoad));
+        Group = group;
         previous?.Release();
-    }
-
-    /// <summary>Counts the running loads of a loader, plus one while it is the current loader.</summary>
-    private sealed class SharedLoader(ConfiguredGroup group, IOriginLoader loader, OriginDescriptorBudget budget)
-    {
-        private int _users = 1;
-
-        public ConfiguredGroup Group => group;
-
-        public IOriginLoader Loader => loader;
-
-        public OriginDescriptorBudget.Share Descriptors { get; } =
-            budget.Add(group.Options.MaxConcurrentLoads, group.OpenFilesPerLoad);
-
-        /// <summary>Returns false if the loader has been replaced and disposed.</summary>
-        public bool TryAcquire()
-        {
-            for (int users; (users = Volatile.Read(ref _users)) > 0;)
-            {
-                if (Interlocked.CompareExchange(ref _users, users + 1, users) == users) return true;
-            }
-
-            return false;
-        }
-
-        public void Release()
-        {
-            if (Interlocked.Decrement(ref _users) > 0) return;
-            loader.Dispose();
-            Descriptors.Dispose();
-        }
     }
 }

@@ -64,6 +64,7 @@ internal sealed class ServerGroups : IDisposable
             }
 
             group.Loader = origin.LoadAsync;
+            group.SliceLoader = origin.LoadSliceAsync;
             group.OriginName = origin.Loader.Name;
             group.OriginVersion = origin.Loader.Identity;
         }
@@ -82,8 +83,10 @@ internal sealed class ServerGroups : IDisposable
         return isChanged;
     }
 
+    public GroupOrigin? FindOrigin(string group) => _origins.GetValueOrDefault(group);
+
     /// <summary>Returns what is known about a group's web origin, or null if the group has none.</summary>
-    public QuirkDetector? FindQuirks(string group) => (_origins.GetValueOrDefault(group)?.Loader as HttpLoader)?.Quirks;
+    public QuirkDetector? FindQuirks(string group) => (FindOrigin(group)?.Loader as HttpLoader)?.Quirks;
 
     /// <inheritdoc cref="GroupOrigin.ReloadSecrets"/>
     public void ReloadSecrets(string group, Func<bool> mayUpdate) => _origins[group].ReloadSecrets(mayUpdate);
@@ -103,6 +106,7 @@ internal sealed class ServerGroups : IDisposable
     {
         IEnumerable<HealthProblem> quirks =
             FindQuirks(group)?.FindProblems(() => node.Api.Groups.Open(group)?.Statistics.Entries ?? 0) ?? [];
+        if (origin.Mismatches.Problem is { } mismatches) quirks = quirks.Append(mismatches);
         return origin.FileProblem is { } file ? quirks.Prepend(new(HealthProblem.UnusableFile, file)) : quirks;
     }
 }

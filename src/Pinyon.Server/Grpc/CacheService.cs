@@ -3,6 +3,7 @@ using Pinyon.Reports;
 using Pinyon.Scans;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
+using Pinyon.Server.Files;
 using Pinyon.Server.Grpc.Calls;
 using Pinyon.Server.Http.Limits;
 using Pinyon.V1;
@@ -44,7 +45,8 @@ internal sealed class CacheService(
         if (request.MetadataOnly)
         {
             if (lease is not null) throw ApiException.Invalid("metadata_only cannot be combined with a lease.");
-            await using CacheEntryStream? metadata = await served.OpenAsync(key, ^0, load, context.CancellationToken);
+            await using CacheEntryStream? metadata =
+                await served.OpenAsync(new ValueRead(key, ByteRange.None, load), context.CancellationToken);
             return new GetResponse { Entry = metadata is null ? null : ToEntry(metadata) };
         }
 
@@ -136,15 +138,15 @@ internal sealed class CacheService(
         ServedGroup served = Open(request.Group, context);
         if (request.Limit < 0) throw ApiException.Invalid("limit must not be negative.");
 
-        await using CacheEntryStream value = await served.OpenAsync(
-            ToKey(request.Key), ToIndex(request.Offset), !request.SkipLoad, context.CancellationToken)
+        var read = new ValueRead(ToKey(request.Key), ToRange(request), !request.SkipLoad);
+        await using CacheEntryStream value = await served.OpenAsync(read, context.CancellationToken)
             ?? throw new ApiException(ApiError.KeyNotFound);
         if (request.Offset > value.Length)
         {
             throw new ApiException(ApiError.RangeNotSatisfiable, $"The value has only {value.Length} bytes.");
         }
 
-        long remaining = Math.Min(value.Length - value.Position, request.Limit == 0 ? long.MaxValue : request.Limit);
+        long remaining = Math.Min(value.Length - value.Position, read.Range.MaxLength);
         GrpcCall.Of(context).BeginSending(remaining);
         byte[] buffer = new byte[Math.Min(remaining, DownloadChunkBytes)];
         var response = new DownloadResponse { Entry = ToEntry(value) };

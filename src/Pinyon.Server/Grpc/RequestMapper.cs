@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Google.Protobuf.WellKnownTypes;
 using Pinyon.Server.Api;
+using Pinyon.Server.Files;
 using Pinyon.V1;
 
 namespace Pinyon.Server.Grpc;
@@ -52,12 +53,11 @@ internal static class RequestMapper
             : ApiArguments.Scan(
                 pageToken, pageSize == 0 ? null : pageSize, prefix is "" ? null : prefix, match is "" ? null : match);
 
-    /// <summary>Converts the offset of a download, which counts from the end of the value if it is negative.</summary>
-    public static Index ToIndex(long offset)
-    {
-        int clamped = (int)Math.Clamp(offset, -int.MaxValue, int.MaxValue);
-        return new Index(Math.Abs(clamped), fromEnd: clamped < 0);
-    }
+    /// <summary>Converts the range of a download, whose offset counts from the end if it is negative.</summary>
+    public static ByteRange ToRange(DownloadRequest request) => new(
+        Math.Abs(Math.Max(request.Offset, -long.MaxValue)),
+        IsFromEnd: request.Offset < 0,
+        MaxLength: request.Limit == 0 ? long.MaxValue : request.Limit);
 
     /// <summary>Converts an optional duration of at least 1 ms, and rounds it down to whole milliseconds.</summary>
     public static TimeSpan? ToTimeSpan(string name, Duration? duration)

@@ -1,4 +1,6 @@
 using Microsoft.Win32.SafeHandles;
+using Pinyon.Server.Files;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Loaders;
 
@@ -7,11 +9,11 @@ namespace Pinyon.Server.Loaders;
 /// <c>/</c> as the separator.
 /// </summary>
 /// <param name="directory">The root directory. Files outside of it are never read.</param>
-/// <param name="maxBytes">The maximum size of a file in bytes. Loading a larger file fails.</param>
+/// <param name="maxBytes">The maximum size of a cached file in bytes.</param>
 /// <param name="groupLifetime">How long the group caches a loaded value, or null for no limit.</param>
 /// <param name="time">The clock with which the age of a file is computed.</param>
 internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? groupLifetime, TimeProvider time)
-    : IOriginLoader
+    : IOriginLoader, IFileOrigin
 {
     // Nothing in a file shows that its writer has finished, so the time since the last write decides:
     //
@@ -23,6 +25,9 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     //
     // The third rule is the heuristic of RFC 9111, section 4.2.2. If a writer pauses, its partial file is replaced
     // soon after it continues, however long the group's lifetime is. An unchanged file is not read again.
+    //
+    // A large file is never cached, because the nodes' copies have different stamps, so that their slices could not be
+    // proved to fit together. Its owner only says that it is large, and the client's node reads its own copy.
     private const int AgePerLifetime = 10;
     private const int MaxReads = 3;
     private const int ReadChunkSize = 1 << 20;
@@ -42,6 +47,9 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     /// <summary>The files that count as missing.</summary>
     public NamedFileSet HiddenFiles { get; init; } = new();
 
+    /// <summary>The files that are streamed instead of cached, or null if large files are refused.</summary>
+    public FileLimits? LargeFiles { get; init; }
+
     public string Name => $"file:{directory}";
 
     public string Identity => $"file:{Path.TrimEndingDirectorySeparator(_directory)}";
@@ -55,21 +63,87 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     // blocks only that thread, and the read keeps counting towards the group's limit on concurrent loads. On Linux, an
     // asynchronous file read would block a thread pool thread instead.
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
-        ValueTask.FromResult(Load(key, context.Validator, cancellationToken));
+        ValueTask.FromResult(Load(key, context, cancellationToken));
 
-    private LoadResult Load(CacheKey key, string? validator, CancellationToken cancellationToken)
+    public Task<FileDescription?> LocalizeAsync(CacheKey key, FileDescription described) => RunAsync(() =>
+    {
+        using SafeFileHandle? file = OpenCurrent(key);
+        return file is null ? null : Describe(key, FileStamp.Read(file));
+    });
+
+    public Task<Stream?> OpenAsync(FileRange range, CancellationToken cancellationToken) => RunAsync<Stream?>(() =>
+    {
+        if (OpenCurrent(range.Key) is not { } file) return null;
+        var stamp = FileStamp.Read(file);
+        if (Describe(range.Key, stamp).Version == range.Version) return new LocalFileStream(file, stamp, range);
+        file.Dispose();
+        return null;
+    });
+
+    private static FileDescription Describe(CacheKey key, FileStamp stamp) =>
+        new(stamp.Length, IFileOrigin.HashVersion(stamp.Validator))
+        {
+            KeyHash = StableHash.Of(key.Bytes.Span),
+            SliceLength = FileLimits.MinSliceLength,
+        };
+
+    private static async Task<T> RunAsync<T>(Func<T> call)
     {
         try
         {
-            // If the file is missing, resolve the key again. Kubernetes updates a ConfigMap by redirecting a link and
-            // deleting its old target, which can happen between the two steps of a load.
-            string? missing = null;
-            int reads = 0;
-            while (FilePathResolver.Resolve(_directory, key) is { } path && path != missing)
+            return await LocalFileStream.RunAsync(call);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new OriginException(ToFailure(exception));
+        }
+    }
+
+    // Reports only the exception's type. Its message contains the local file path, which must not be revealed to other
+    // machines.
+    private static LoadResult ToFailure(Exception exception) => exception is OriginException known
+        ? OriginException.ToResult(known)
+        : LoadResult.Failed($"The file cannot be read: {exception.GetType().Name}.");
+
+    private LoadResult Load(CacheKey key, LoadContext context, CancellationToken cancellationToken)
+    {
+        try
+        {
+            for (int reads = 0; reads < MaxReads; reads++)
             {
-                // Each read opens the file again, because RandomAccess ignores the offset of a non-blocking handle.
                 cancellationToken.ThrowIfCancellationRequested();
-                using SafeFileHandle? file = TryOpen(path);
+                using SafeFileHandle? file = OpenCurrent(key);
+                if (file is null)
+                {
+                    return Directory.Exists(_directory)
+                        ? LoadResult.NotFound
+                        : LoadResult.Failed("The origin's directory is missing or not accessible.");
+                }
+
+                if (TryLoad(key, file, context, cancellationToken) is { } result) return result;
+            }
+
+            return LoadResult.Failed(BeingWritten);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            return ToFailure(exception);
+        }
+    }
+
+    // Returns null if the key names no file that may be served.
+    private SafeFileHandle? OpenCurrent(CacheKey key)
+    {
+        // If the file is missing, resolve the key again. Kubernetes updates a ConfigMap by redirecting a link and
+        // deleting its old target, which can happen between the two steps of a load.
+        string? missing = null;
+        int opens = 0;
+        while (FilePathResolver.Resolve(_directory, key) is { } path && path != missing)
+        {
+            SafeFileHandle? file = TryOpen(path);
+            bool isCurrent = false;
+            try
+            {
                 if (file is null || HiddenFiles.Contains(file, path))
                 {
                     missing = path;
@@ -78,40 +152,41 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
 
                 // A file that was replaced since it was opened can be the previous version of a hidden file.
                 string? current = FilePathResolver.Resolve(_directory, key);
-                bool isCurrent = current is not null && NamedFileSet.IsSameFile(file, current);
-                if (isCurrent && TryLoad(file, validator, cancellationToken) is { } result) return result;
-                if (++reads == MaxReads) return LoadResult.Failed(BeingWritten);
+                isCurrent = current is not null && NamedFileSet.IsSameFile(file, current);
+                if (isCurrent) return file;
+                if (++opens == MaxReads) throw new OriginException(LoadResult.Failed(BeingWritten));
             }
+            finally
+            {
+                if (!isCurrent) file?.Dispose();
+            }
+        }
 
-            return Directory.Exists(_directory)
-                ? LoadResult.NotFound
-                : LoadResult.Failed("The origin's directory is missing or not accessible.");
-        }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
-        {
-            // Report only the exception's type. Its message contains the local file path, which must not be revealed to
-            // other machines.
-            return LoadResult.Failed($"The file cannot be read: {exception.GetType().Name}.");
-        }
+        return null;
     }
 
     // Returns null if the file was written during the read.
-    private LoadResult? TryLoad(SafeFileHandle file, string? validator, CancellationToken cancellationToken)
+    private LoadResult? TryLoad(
+        CacheKey key, SafeFileHandle file, LoadContext context, CancellationToken cancellationToken)
     {
         var stamp = FileStamp.Read(file);
+        if (LargeFiles?.Covers(stamp.Length) is true)
+        {
+            return LoadResult.Found(Describe(key, stamp).Encode()) with { Type = EntryType.File, IsCacheable = false };
+        }
+
         if (stamp.Length > maxBytes)
         {
             return LoadResult.Failed($"The file has {stamp.Length} bytes, more than the {maxBytes} allowed.");
         }
 
         TimeSpan age = time.GetUtcNow().UtcDateTime - stamp.ModifiedAt;
-        LoadResult result = stamp.Validator == validator
+        LoadResult result = stamp.Validator == context.Validator
             ? LoadResult.NotModified
-            : Read(file, (int)stamp.Length, cancellationToken);
+            : Read(file, (int)stamp.Length, context, cancellationToken);
 
-        // A file that a rename has replaced meanwhile has another identity, but was read completely.
         var stampAfter = FileStamp.Read(file);
-        if (stampAfter.Length != stamp.Length || stampAfter.ModifiedAt != stamp.ModifiedAt) return null;
+        if (!stampAfter.HasSameContentAs(stamp)) return null;
         if (age.Duration() < MinAge || stampAfter != stamp) return result with { IsCacheable = false };
 
         // A file of unknown age gets no validator, because a write in the same tick would not change its stamp.
@@ -135,7 +210,8 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
         }
     }
 
-    private static LoadResult Read(SafeFileHandle file, int length, CancellationToken cancellationToken)
+    private static LoadResult Read(
+        SafeFileHandle file, int length, LoadContext context, CancellationToken cancellationToken)
     {
         byte[] bytes = LoadBufferAllocator.Allocate(length, cancellationToken);
         for (int offset = 0, read; offset < length; offset += read)
@@ -143,6 +219,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
             cancellationToken.ThrowIfCancellationRequested();
             read = RandomAccess.Read(file, bytes.AsSpan(offset, Math.Min(ReadChunkSize, length - offset)), offset);
             if (read == 0) throw new EndOfStreamException();
+            context.ReportProgress?.Invoke();
         }
 
         return LoadResult.Found(bytes.AsMemory(0, length)) with { PooledArray = LoadBufferAllocator.AsPooled(bytes) };

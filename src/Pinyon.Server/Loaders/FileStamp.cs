@@ -17,4 +17,10 @@ internal readonly record struct FileStamp(long Length, DateTime ModifiedAt, stri
         RandomAccess.GetLength(file),
         File.GetLastWriteTimeUtc(file),
         OperatingSystem.IsLinux() ? LinuxFile.GetIdentity(file) : $"{File.GetCreationTimeUtc(file).Ticks:x}");
+
+    /// <summary>
+    /// Returns whether an open file has not been written since it had another stamp. A rename that replaces it changes
+    /// only its identity.
+    /// </summary>
+    public bool HasSameContentAs(FileStamp earlier) => Length == earlier.Length && ModifiedAt == earlier.ModifiedAt;
 }

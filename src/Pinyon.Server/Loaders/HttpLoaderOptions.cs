@@ -16,6 +16,9 @@ internal sealed partial record HttpLoaderOptions(OriginUrlTemplate Url, long Max
 
     public ResponseRules Rules { get; init; } = new();
 
+    /// <summary>The values that are loaded in slices, or null if none is.</summary>
+    public Files.FileLimits? Files { get; init; }
+
     /// <summary>Whether a header is a credential.</summary>
     public bool HasCredentials => Headers.Any(header => header.IsCredential);
 

@@ -15,6 +15,7 @@ internal static partial class LinuxFile
 {
     // Constants from fcntl.h, errno.h and linux/stat.h. Their values are the same on x64 and arm64.
     private const int NonBlockingReadFlags = 0x800 | 0x100 | 0x80000; // O_NONBLOCK | O_NOCTTY | O_CLOEXEC
+    private const int SetStatusFlags = 4; // F_SETFL
     private const int AtFdCwd = -100;
     private const int AtSymlinkNoFollow = 0x100;
     private const int AtEmptyPath = 0x1000;
@@ -52,8 +53,10 @@ internal static partial class LinuxFile
         SafeFileHandle handle = Open(path);
 
         // Verify that the opened file is the one that was checked, because the path could have been replaced in
-        // between.
-        if (GetRegularFileId((int)handle.DangerousGetHandle(), "", AtEmptyPath) == expected) return handle;
+        // between. Then make it blocking, because RandomAccess would ignore the offsets of a non-blocking handle.
+        int descriptor = (int)handle.DangerousGetHandle();
+        bool isExpected = GetRegularFileId(descriptor, "", AtEmptyPath) == expected;
+        if (isExpected && ControlNative(descriptor, SetStatusFlags, argument: 0) == 0) return handle;
         handle.Dispose();
         throw new FileNotFoundException();
     }
@@ -97,6 +100,10 @@ internal static partial class LinuxFile
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial SafeFileHandle OpenNative(string path, int flags);
+
+    [LibraryImport("libc", EntryPoint = "fcntl")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int ControlNative(int descriptor, int command, int argument);
 
     [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

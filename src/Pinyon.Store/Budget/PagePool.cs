@@ -226,7 +226,8 @@ internal sealed class PagePool
 
     private static void UpdateGuarantee(PoolMember member)
     {
-        member.GuaranteedPages = Math.Max((int)(member.Account.GuaranteedPages * member.Weight), member.MinPages);
+        double fraction = member.Weight / Math.Max(member.Account.Members.Sum(static each => each.Weight), 1);
+        member.GuaranteedPages = Math.Max((int)(member.Account.GuaranteedPages * fraction), member.MinPages);
         member.IsDenied = false;
     }
 

@@ -454,10 +454,10 @@ public sealed class CacheGroup : ICacheGroup
     {
         if (_beginRead?.Invoke() is not { } complete)
         {
-            return _getter.GetAsync(key, load, streams: false, options: null, cancellationToken);
+            return _getter.GetAsync(key, load, ReadMode.Copy, options: null, cancellationToken);
         }
 
-        return ObserveAsync(_getter.GetAsync(key, load, streams: false, options: null, cancellationToken), complete);
+        return ObserveAsync(_getter.GetAsync(key, load, ReadMode.Copy, options: null, cancellationToken), complete);
 
         static async ValueTask<CacheEntry?> ObserveAsync(ValueTask<CacheEntry?> read, Action<CacheEntry?> complete)
         {

@@ -146,11 +146,12 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 RecentReads = new RecentReadTable(TrackingMemory),
                 CopiesRepeatedReads = !isClient && options.RequestTimeout >= RepeatedReadPolicy.MinRequestTimeout,
             };
-            LocalGroup[] declared = [.. options.Groups.Select(
-                group => _components.Add(new LocalGroup(group, hasShare: true, shared, Atomic, Views, Context)))];
+            LocalGroup[] declared = [.. options.Groups.Select(group =>
+                _components.Add(new LocalGroup(group, hasShare: true, parent: null, shared, Atomic, Views, Context)))];
             LocalGroups = _components.Add(new GroupRegistry(
                 declared,
-                group => new(group, hasShare: !DatabaseNames.IsNumbered(group.Name), shared, Atomic, Views, Context),
+                (group, parent) => new(
+                    group, hasShare: !DatabaseNames.IsNumbered(group.Name), parent, shared, Atomic, Views, Context),
                 hasJoined: isClient || !options.WaitForJoin,
                 Views,
                 Context)

@@ -42,8 +42,8 @@ internal sealed class ValueBodyWriter(HttpResponse response, CacheEntry entry, i
             cancellationToken.ThrowIfCancellationRequested();
             if (socket is not null && TrySend(socket, (int)Math.Min(length - _offset, MaxSentBytes))) continue;
 
-            // Kestrel copies again what is written before the response has started.
-            int size = (int)Math.Min(response.HasStarted ? chunkSize : SmallChunkSize, length - _offset);
+            // Kestrel copies again what is written before the response has started, and only a file's head is at hand.
+            int size = (int)Math.Min(_offset == 0 ? SmallChunkSize : chunkSize, length - _offset);
             for (Memory<byte> free = _writer.GetMemory(size)[..size]; !free.IsEmpty;)
             {
                 free = free[await ReadAsync(free, cancellationToken)..];

@@ -12,6 +12,9 @@ internal static class RestHeaders
     /// <summary>The response header with the percent-encoded cursor of the next page of entries.</summary>
     public const string NextCursor = "Pinyon-Next-Cursor";
 
-    /// <summary>The response header with the type of an exported Redis collection.</summary>
+    /// <summary>The response header with the type of an exported collection, or with <see cref="FileType"/>.</summary>
     public const string Type = "Pinyon-Type";
+
+    /// <summary>The <see cref="Type"/> of a value that is too large for one entry.</summary>
+    public const string FileType = "file";
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
+using Pinyon.Server.Files;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
@@ -72,9 +73,15 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
     private async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
         using var buffer = new ValueBuffer();
-        if (await group.GetAsync(key, load: true, buffer, context.RequestAborted) is not { } entry)
+        if (await group.GetValueOrFileAsync(key, buffer, context.RequestAborted) is not { } entry)
         {
             await SendNotFoundAsync(context);
+            return;
+        }
+
+        if (entry.Type is EntryType.File)
+        {
+            await SendFileAsync(context, group, key, entry);
             return;
         }
 
@@ -82,6 +89,12 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         WriteVersionHeaders(context.Response, group, entry.ETagVersion, entry.TimeToLive, entry.CacheStatus);
         WriteContentHeaders(context, entry.ContentType, entry.Flags);
         await streaming.SendAsync(context, entry, buffer, ValueFraming.None);
+    }
+
+    private async Task SendFileAsync(HttpContext context, ServedGroup group, CacheKey key, CacheEntry description)
+    {
+        await using CacheEntryStream? file = await group.OpenFileAsync(key, description, context.RequestAborted);
+        await SendAsync(context, group, file, conditions: default, range: null);
     }
 
     private async Task GetWithOptionsAsync(RestRequest request)
@@ -106,44 +119,46 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
             if (leaseDuration is not null) throw ApiException.Invalid("collections cannot be combined with lease.");
             await using CacheEntryStream? any =
                 await request.ServedGroup.OpenAnyTypeAsync(request.Key, request.Aborted);
-            await SendAsync(request, any, conditions, range: null);
+            await SendAsync(context, request.ServedGroup, any, conditions, range: null);
             return;
         }
 
         // 2. Read the value from the first byte that is needed. HEAD needs none.
-        Index start = isHead ? ^0 : range?.Start ?? Index.Start;
+        var read = new ValueRead(request.Key, isHead ? ByteRange.None : range?.Bytes ?? ByteRange.All, load)
+        {
+            NeedsBytes = found => conditions.Hold(found) && range?.AppliesTo(found) is not false,
+        };
         await using CacheEntryStream? value = leaseDuration is { } duration
-            ? await OpenOrLeaseAsync(request, start, duration, load)
-            : await request.ServedGroup.OpenAsync(request.Key, start, load, request.Aborted);
+            ? await OpenOrLeaseAsync(request, read, duration)
+            : await request.ServedGroup.OpenAsync(read, request.Aborted);
         if (value is null || range is null || range.AppliesTo(value))
         {
-            await SendAsync(request, value, conditions, range);
+            await SendAsync(context, request.ServedGroup, value, conditions, range);
             return;
         }
 
         // 3. If-Range has failed, so the client needs the whole value instead.
         await value.DisposeAsync();
-        await using CacheEntryStream? whole =
-            await request.ServedGroup.OpenAsync(request.Key, Index.Start, load, request.Aborted);
-        await SendAsync(request, whole, conditions, range: null);
+        read = read with { Range = ByteRange.All, NeedsBytes = conditions.Hold };
+        await using CacheEntryStream? whole = await request.ServedGroup.OpenAsync(read, request.Aborted);
+        await SendAsync(context, request.ServedGroup, whole, conditions, range: null);
     }
 
     /// <summary>Opens a value. If the key is missing, puts its load lease into the response and returns null.</summary>
-    private async ValueTask<CacheEntryStream?> OpenOrLeaseAsync(
-        RestRequest request, Index start, TimeSpan duration, bool load)
+    private async ValueTask<CacheEntryStream?> OpenOrLeaseAsync(RestRequest request, ValueRead read, TimeSpan duration)
     {
-        GetOrLeaseResult result = await WaitForValueOrLeaseAsync(request, duration, load);
+        GetOrLeaseResult result = await WaitForValueOrLeaseAsync(request, duration, read.Load);
         if (result.Entry is not { } entry)
         {
             request.Context.Response.Headers[RestHeaders.Lease] = result.Lease.ToString();
             return null;
         }
 
-        if (start.Equals(Index.Start)) return new CacheEntryStream(entry);
+        if (read.Range.Start.Equals(Index.Start)) return new CacheEntryStream(entry);
 
         // The value exists, but the client wants a later part of it.
         if (entry.Stream is { } stream) await stream.DisposeAsync();
-        return await request.ServedGroup.OpenAsync(request.Key, start, load, request.Aborted);
+        return await request.ServedGroup.OpenAsync(read, request.Aborted);
     }
 
     private async ValueTask<GetOrLeaseResult> WaitForValueOrLeaseAsync(
@@ -165,13 +180,13 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
     }
 
     /// <summary>Evaluates the conditions in the order of RFC 9110, section 13.2.2, and sends the response.</summary>
-    private Task SendAsync(RestRequest request, CacheEntryStream? value, Preconditions conditions, RangeRequest? range)
+    private Task SendAsync(
+        HttpContext context, ServedGroup group, CacheEntryStream? value, Preconditions conditions, RangeRequest? range)
     {
-        HttpContext context = request.Context;
         HttpResponse response = context.Response;
         if (value is null) return SendNotFoundAsync(context);
 
-        WriteVersionHeaders(response, request.ServedGroup, value.ETagVersion, value.TimeToLive, value.CacheStatus);
+        WriteVersionHeaders(response, group, value.ETagVersion, value.TimeToLive, value.CacheStatus);
         if (!conditions.IfMatchHolds(value)) return ConditionFailed.WriteAsync(context);
         if (!conditions.IfNoneMatchHolds(value))
         {
@@ -186,10 +201,11 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         }
 
         WriteContentHeaders(context, value.ContentType, value.Flags);
-        if (value.Type is not EntryType.String) return collections.ExportAsync(context, value);
+        if (value.Type is EntryType.File) response.Headers[RestHeaders.Type] = RestHeaders.FileType;
+        else if (value.Type is not EntryType.String) return collections.ExportAsync(context, value);
         if (range is null) return streaming.SendAsync(context, value.Unread, value.Length);
 
-        long last = Math.Min(range.Last ?? long.MaxValue, value.Length - 1);
+        long last = range.Bytes.Locate(value.Length).End - 1;
         response.StatusCode = StatusCodes.Status206PartialContent;
         response.Headers.ContentRange = $"bytes {value.Position}-{last}/{value.Length}";
         return streaming.SendAsync(context, value.Unread, last - value.Position + 1);

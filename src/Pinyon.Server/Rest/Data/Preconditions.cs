@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Primitives;
 using Microsoft.Net.Http.Headers;
 using Pinyon.Server.Api;
+using Pinyon.Server.Files;
 
 namespace Pinyon.Server.Rest.Data;
 
@@ -23,6 +24,8 @@ internal readonly struct Preconditions(IList<EntityTagHeaderValue>? ifMatch, ILi
     public bool IfNoneMatchHolds(CacheEntryStream entry) =>
         ifNoneMatch?.Any(tag => EntityTags.IsWildcard(tag) || entry.HasVersion(EntityTags.GetVersion(tag))) is not true;
 
+    public bool Hold(CacheEntryStream entry) => IfMatchHolds(entry) && IfNoneMatchHolds(entry);
+
     /// <summary>Returns the condition under which the key's owner may apply a write.</summary>
     /// <remarks>
     /// The owner can check only for an absent key, a present key or one version. For any other combination of tags,
@@ -44,11 +47,10 @@ internal readonly struct Preconditions(IList<EntityTagHeaderValue>? ifMatch, ILi
         }
 
         await using CacheEntryStream? entry =
-            await request.ServedGroup.OpenAsync(request.Key, start: ^0, load: false, request.Aborted);
+            await request.ServedGroup.OpenAsync(new(request.Key, ByteRange.None, Load: false), request.Aborted);
         if (entry is null) return ifMatch is null ? WriteCondition.IfAbsent : null;
 
-        bool holds = IfMatchHolds(entry) && IfNoneMatchHolds(entry);
-        return holds ? WriteCondition.IfVersion(entry.ETagVersion) : null;
+        return Hold(entry) ? WriteCondition.IfVersion(entry.ETagVersion) : null;
     }
 
     private static IList<EntityTagHeaderValue>? ParseTags(string name, StringValues header)

@@ -1,13 +1,13 @@
 using Microsoft.Net.Http.Headers;
 using Pinyon.Server.Api;
+using Pinyon.Server.Files;
 
 namespace Pinyon.Server.Rest.Data;
 
 /// <summary>The <c>Range</c> and <c>If-Range</c> headers of a request (RFC 9110, sections 14.2 and 13.1.5).</summary>
-/// <param name="Start">The position of the range's first byte, which can count from the end of the value.</param>
-/// <param name="Last">The position of the range's last byte, or null if the range extends to the end.</param>
+/// <param name="Bytes">The requested bytes.</param>
 /// <param name="Version">The version that the entry must have for the range to apply, or null for any version.</param>
-internal sealed record RangeRequest(Index Start, long? Last, ulong? Version)
+internal sealed record RangeRequest(ByteRange Bytes, ulong? Version)
 {
     /// <summary>
     /// Returns the requested range, or null if the whole value is to be sent: if the request has no range, several
@@ -25,9 +25,10 @@ internal sealed record RangeRequest(Index Start, long? Last, ulong? Version)
         if (header.Ranges.Count != 1 || !header.Unit.Equals("bytes", StringComparison.OrdinalIgnoreCase)) return null;
 
         RangeItemHeaderValue item = header.Ranges.First();
-        RangeRequest range = item.From is { } first
-            ? new RangeRequest(Index.FromStart(Clamp(first)), item.To, Version: null)
-            : new RangeRequest(Index.FromEnd(Clamp(item.To!.Value)), Last: null, Version: null);
+        ByteRange bytes = item.From is { } first
+            ? new(first, MaxLength: item.To is { } last and < long.MaxValue ? last - first + 1 : long.MaxValue)
+            : new(item.To!.Value, IsFromEnd: true);
+        var range = new RangeRequest(bytes, Version: null);
         if (headers.IfRange.Count == 0) return range;
 
         if (!RangeConditionHeaderValue.TryParse(headers.IfRange.ToString(), out RangeConditionHeaderValue? condition))
@@ -40,6 +41,4 @@ internal sealed record RangeRequest(Index Start, long? Last, ulong? Version)
     }
 
     public bool AppliesTo(CacheEntryStream entry) => Version is null || entry.HasVersion(Version);
-
-    private static int Clamp(long position) => (int)Math.Min(position, int.MaxValue);
 }

@@ -21,6 +21,7 @@ namespace Pinyon;
 public sealed class GroupOptions
 {
     internal const int MaxNameLength = 255;
+    internal const string SliceGroupSuffix = " (slices)";
     private const double MaxJitterRatio = 0.1;
     internal const int MaxReplicaCount = 3;
     private const int ConcurrentLoadsLimit = 10_000;
@@ -297,6 +298,12 @@ public sealed class GroupOptions
     /// </summary>
     internal TaskScheduler? LoadScheduler { get; set; }
 
+    /// <summary>Loads a slice of a file that <see cref="Loader"/> has described, or is null.</summary>
+    internal CacheLoader? SliceLoader { get; set; }
+
+    /// <summary>Whether the loader calls <see cref="LoadContext.ReportProgress"/>.</summary>
+    internal bool ReportsProgress => OriginName is not null;
+
     /// <summary>The <see cref="LoadTimeout"/> if the application has set it, or else null.</summary>
     internal TimeSpan? ExplicitLoadTimeout { get; set; }
 
@@ -396,6 +403,11 @@ public sealed class GroupOptions
         if (string.IsNullOrWhiteSpace(Name) || Name.Length > MaxNameLength)
         {
             errors.Add(new(nameof(Name), $"must have 1 to {MaxNameLength} characters, and not only spaces"));
+        }
+
+        if (Name?.EndsWith(SliceGroupSuffix, StringComparison.Ordinal) is true)
+        {
+            errors.Add(new(nameof(Name), $"must not end with '{SliceGroupSuffix}', which is reserved"));
         }
 
         if (StrictUtf8.GetValidationError(Name) is { } encodingError) errors.Add(new(nameof(Name), encodingError));

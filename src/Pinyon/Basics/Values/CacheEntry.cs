@@ -27,7 +27,7 @@ public readonly record struct CacheEntry
     internal Stream? Stream { get; init; }
 
     /// <summary>The number of bytes at the start of the value that the reader has asked to leave out.</summary>
-    internal int OmittedLength { get; init; }
+    internal long OmittedLength { get; init; }
 
     /// <summary>The details of <see cref="Status"/>.</summary>
     internal CacheStatus CacheStatus { get; init; }
@@ -39,7 +39,7 @@ public readonly record struct CacheEntry
         init;
     }
 
-    /// <summary>The data type. Only the export of a collection reads a value that is not a string.</summary>
+    /// <summary>The data type. Only a server's exports and downloads read a value that is not a string.</summary>
     internal EntryType Type { get; init; }
 
     /// <summary>Whether the value was a hit, loaded, revalidated, stale or uncacheable.</summary>

@@ -24,4 +24,7 @@ public sealed record LoadContext
     /// and in a call for several keys. If the value is still current, return <see cref="LoadResult.NotModified"/>.
     /// </summary>
     public string? Validator { get; init; }
+
+    /// <summary>Restarts the load timeout, because the origin is still sending. Null unless the group asks.</summary>
+    internal Action? ReportProgress { get; init; }
 }

@@ -107,6 +107,9 @@ public sealed record LoadResult
 
     internal ReadOnlyMemory<byte> Bytes { get; private init; }
 
+    /// <summary>The type of the value: a string, or the description of a file.</summary>
+    internal EntryType Type { get; init; }
+
     /// <summary>The rented array that has the bytes, or null. It is reused if no caller keeps them.</summary>
     internal byte[]? PooledArray { get; init; }
 

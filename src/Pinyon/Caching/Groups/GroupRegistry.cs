@@ -33,6 +33,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     //
     // The Redis databases db1 to db15 are undeclared groups that need no declaration. A node creates one at its first
     // use, derives its options from those of the group "default" unless a member declares it, and never drops it.
+    // A SliceGroup needs no declaration either, and is dropped together with its parent.
 
     /// <summary>The maximum number of groups, besides databases, that this node stores without declaring.</summary>
     public const int MaxUndeclaredGroups = 64;
@@ -55,7 +56,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// </summary>
     private const long RollingChangeTime = 180_000;
 
-    private readonly Func<GroupOptions, LocalGroup> _createGroup;
+    private readonly Func<GroupOptions, LocalGroup?, LocalGroup> _createGroup;
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
     private readonly OrderedLock _lock = new(LockRank.Groups);
@@ -90,13 +91,13 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     /// <summary>Creates the registry with the declared groups, which the caller disposes.</summary>
     /// <param name="declared">The groups of this node's configuration.</param>
-    /// <param name="createGroup">Creates the storage for a group that only other members declare.</param>
+    /// <param name="createGroup">Creates the storage for a later group, with its parent if it has one.</param>
     /// <param name="hasJoined">False if the node is starting, and will call <see cref="CompleteJoin"/>.</param>
     /// <param name="views">The source of the current cluster view.</param>
     /// <param name="node">The shared services of this node.</param>
     public GroupRegistry(
         IEnumerable<LocalGroup> declared,
-        Func<GroupOptions, LocalGroup> createGroup,
+        Func<GroupOptions, LocalGroup?, LocalGroup> createGroup,
         bool hasJoined,
         ViewPublisher views,
         NodeContext node)
@@ -202,7 +203,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <returns>
     /// Null if no member has announced the group, or if this node stores too many groups.
     /// </returns>
-    public LocalGroup? FindOrCreate(string name) => Find(name) ?? Create(name);
+    public LocalGroup? FindOrCreate(string name) =>
+        Find(name) ?? (SliceGroup.FindParentName(name) is { } parent ? CreateSliceGroup(parent) : Create(name));
 
     /// <summary>Returns one of the groups db1 to db15 for this node's callers, and creates it if necessary.</summary>
     /// <returns>Null if the name is no database, or if no member has that group or the group <c>default</c>.</returns>
@@ -359,6 +361,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     private static bool IsDatabase(LocalGroup group) => DatabaseNames.IsNumbered(group.Name);
 
+    private static bool NeedsDeclaration(LocalGroup group) => !IsDatabase(group) && group.Parent is null;
+
     private Task<bool[]> PingAsync(IEnumerable<MemberLink> links) => Task.WhenAll(
         links.Select(link => link.TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout)));
 
@@ -383,6 +387,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
                 ulong oldOrigin = stored.Options.OriginStamp;
                 GroupUpdater.Adopt(stored, options);
                 InvalidateCopiesOfOldOrigin(stored, oldOrigin);
+                if (Find(SliceGroup.GetName(stored.Name)) is { } slices)
+                {
+                    GroupUpdater.Adopt(slices, SliceGroup.CreateOptions(options));
+                }
             }
 
             LocalGroup group = stored ?? CreateLocked(options);
@@ -400,10 +408,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     }
 
     // Creates the storage of a group, which serves no request until it is published.
-    private LocalGroup CreateLocked(GroupOptions options)
+    private LocalGroup CreateLocked(GroupOptions options, LocalGroup? parent = null)
     {
         options.Tracking = TrackingGroups.GetValueOrDefault(options.Name);
-        LocalGroup group = _createGroup(options);
+        LocalGroup group = _createGroup(options, parent);
         UpdateReplicaCountsLocked(group);
         TryMarkForClientsLocked(group);
         OnCreated?.Invoke(group);
@@ -419,7 +427,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             if (_declared.ContainsKey(name)) return null;
             if (_isDisposed || ChooseOptionsLocked(name) is not { } options) return null;
             bool isDatabase = DatabaseNames.IsNumbered(name);
-            if (!isDatabase && _lastDeclaredAt.Keys.Count(each => !IsDatabase(each)) >= MaxUndeclaredGroups)
+            if (!isDatabase && _lastDeclaredAt.Keys.Count(NeedsDeclaration) >= MaxUndeclaredGroups)
             {
                 _limitExceededAt = _node.Time.Now;
                 return null;
@@ -429,6 +437,22 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             _lastDeclaredAt[group] = _node.Time.Now;
             PublishLocked([.. All, group]);
             if (!isDatabase) _node.Tasks.Defer(() => NodeLog.UndeclaredGroupCreated(_node.Logger, name));
+            return group;
+        }
+    }
+
+    private LocalGroup? CreateSliceGroup(string parentName)
+    {
+        string name = SliceGroup.GetName(parentName);
+        if (name.Length > GroupOptions.MaxNameLength || FindOrCreate(parentName) is not { } parent) return null;
+        using (_lock.Enter())
+        {
+            if (Find(name) is { } existing) return existing;
+            if (_isDisposed || Find(parentName) != parent) return null;
+
+            LocalGroup group = CreateLocked(SliceGroup.CreateOptions(parent.Options), parent);
+            _lastDeclaredAt[group] = _node.Time.Now;
+            PublishLocked([.. All, group]);
             return group;
         }
     }
@@ -564,6 +588,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         foreach ((LocalGroup group, long declaredAt) in _lastDeclaredAt.ToArray())
         {
+            if (group.Parent is not null) continue;
             bool isRetained = IsDatabase(group) || (_clientGroups.Contains(group.Name) && group.Statistics.Entries > 0);
             isRetained |= group.Invalidator.PendingRemovals.Count > 0;
             if (isRetained || _directory.FindDeclaration(group.Name, group.Options.SlotSource) is not null)
@@ -586,6 +611,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     private void RemoveLocked(LocalGroup group)
     {
+        if (Find(SliceGroup.GetName(group.Name)) is { } slices) RemoveLocked(slices);
         PublishLocked(All.Where(other => other != group));
         _clientGroups.Remove(group.Name);
         group.Replicas.Dispose();

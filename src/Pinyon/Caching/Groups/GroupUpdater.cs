@@ -29,6 +29,7 @@ internal static class GroupUpdater
         }
 
         options.Loader = configured.Loader;
+        options.SliceLoader = configured.SliceLoader;
         options.OriginName = configured.OriginName;
         options.OriginVersion = configured.OriginVersion;
         options.CopyReplicaCountFrom(configured);

@@ -169,7 +169,8 @@ internal sealed class LeasedLoadRunner(
             return LoadOutcome.FromFailure(result);
         }
 
-        // Only an owner's loader can revalidate an entry.
+        // Only an owner's loader can revalidate an entry, or store a file, which an older owner would not recognize.
+        if (result.Type is EntryType.File) result = result with { IsCacheable = false };
         var entry = new LoadedEntry(result with { Validator = null }, router.LocalGroup.Expiration);
         await leases.DeliverAsync(lease, entry);
         return result.IsFailure ? LoadOutcome.FromFailure(result) : entry.ToOutcome(lease.Token);

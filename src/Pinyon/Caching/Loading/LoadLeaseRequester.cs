@@ -186,14 +186,15 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LoadLeaseWaiterLi
         ArgumentOutOfRangeException.ThrowIfLessThan(leaseDuration, MinDuration);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(leaseDuration, MaxDuration);
 
-        CacheEntry? entry = await router.Getter.GetAsync(key, load, streamLargeValue, options: null, cancellationToken);
+        ReadMode mode = streamLargeValue ? ReadMode.Stream : ReadMode.Copy;
+        CacheEntry? entry = await router.Getter.GetAsync(key, load, mode, options: null, cancellationToken);
         return entry is null
-            ? await LeaseMissingKeyAsync(key, leaseDuration, streamLargeValue, cancellationToken)
+            ? await LeaseMissingKeyAsync(key, leaseDuration, mode, cancellationToken)
             : new GetOrLeaseResult { Entry = entry };
     }
 
     private async ValueTask<GetOrLeaseResult> LeaseMissingKeyAsync(
-        CacheKey key, TimeSpan leaseDuration, bool streamLargeValue, CancellationToken cancellationToken)
+        CacheKey key, TimeSpan leaseDuration, ReadMode mode, CancellationToken cancellationToken)
     {
         CacheEntry? entry = null;
         var deadline = Deadline.After(WaitTimeout, node.TimeProvider);
@@ -212,11 +213,7 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LoadLeaseWaiterLi
         async ValueTask<bool> ShouldRetryAsync(bool hasEntry)
         {
             var item = new PeerItem(key.WithSlot(router.LocalGroup.SlotMapping)) { IsRepeated = true };
-            if (hasEntry)
-            {
-                entry = await router.Getter.RequestAsync(item, load: false, streamLargeValue, cancellationToken);
-            }
-
+            if (hasEntry) entry = await router.Getter.RequestAsync(item, load: false, mode, cancellationToken);
             return entry is null && deadline.Remaining > TimeSpan.Zero;
         }
     }

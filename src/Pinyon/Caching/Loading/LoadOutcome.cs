@@ -46,7 +46,7 @@ internal closed record LoadOutcome
 internal sealed record FoundLoad(
     ReadOnlyMemory<byte> Value, uint Flags, ulong Version, long TimeToLive, string? ContentType) : LoadOutcome
 {
-    /// <summary>The data type of the value. It is a string unless the key was already cached.</summary>
+    /// <summary>The data type of the value.</summary>
     public EntryType Type { get; init; }
 
     /// <summary>Where the value comes from.</summary>

@@ -89,6 +89,7 @@ internal sealed class LoadResultStore(
         {
             Validator = notModified.Validator ?? validator,
             ETagVersion = entry.ETagVersion == 0 ? entry.Version : entry.ETagVersion,
+            Type = entry.Type,
             Flags = entry.Flags,
             ContentType = buffer.ContentType,
             Tags = buffer.Prefix.Tags.IsEmpty
@@ -154,6 +155,7 @@ internal sealed class LoadResultStore(
         ReloadTimes reload = entry.Reload.GetTimes(entry.TimeToLive, time.Now);
         var prefix = new EntryPrefix
         {
+            Type = entry.Value.Type,
             IsNegative = entry.IsNegative,
             IsProvisional = WouldBeProvisional(key),
             ETagVersion = entry.ETagVersion,

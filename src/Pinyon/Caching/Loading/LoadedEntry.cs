@@ -30,7 +30,12 @@ internal sealed class LoadedEntry
         bool isExpired = result.TimeToLive == TimeSpan.Zero;
         long staleIfError = result.StaleIfError is { } own ? TimeMath.ToMilliseconds(own) : times.StaleIfError;
         long retention = staleIfError + (result.Validator is null ? 0 : ExpirationPolicy.RevalidationPeriod);
-        Value = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
+        Value = new CacheValue(result.Bytes, result.Flags)
+        {
+            ContentType = result.ContentType,
+            Tags = result.Tags,
+            Type = result.Type,
+        };
 
         // Callers are told that an expired or uncacheable value has one millisecond left, because zero would mean
         // "never expires".
@@ -78,6 +83,7 @@ internal sealed class LoadedEntry
         ? new NotFoundLoad(_isPrivate)
         : new FoundLoad(Value.Bytes, Value.Flags, version, TimeToLive, Value.ContentType)
         {
+            Type = Value.Type,
             CacheStatus = new(StatusKind),
             ETagVersion = ETagVersion,
         };

@@ -33,6 +33,7 @@ internal sealed class LoaderInvocation
     // Cancels the token that is passed to the loader. Null while this loader call is still queued.
     private CancellationTokenSource? _cancellation;
     private ITimer? _timeoutTimer;
+    private long _timerStartedAt;
     private int _awaitedFlights;
     private int _hasStarted;
     private int _isCompleted;
@@ -85,6 +86,9 @@ internal sealed class LoaderInvocation
     /// <summary>The monotonic time at which this call left the queue, if it <see cref="HasStarted"/>.</summary>
     public TimeSpan StartedAt => _permit.GrantedAt;
 
+    /// <summary>The time by which <see cref="RestartTimeout"/> has postponed the end of the load timeout.</summary>
+    public TimeSpan Extension { get; private set; }
+
     /// <summary>
     /// Calls the loader as soon as the limit on concurrent loads allows it. Until then, this call is queued.
     /// </summary>
@@ -114,6 +118,13 @@ internal sealed class LoaderInvocation
     /// </summary>
     public void Abort() => Complete(null);
 
+    /// <inheritdoc cref="LoadContext.ReportProgress"/>
+    public void RestartTimeout()
+    {
+        Extension = _time.GetElapsedTime(_timerStartedAt);
+        _timeoutTimer!.Change(_loader.Timeout, Timeout.InfiniteTimeSpan);
+    }
+
     private void Reject() => Complete([.. Flights.Select(static _ => LoadResult.Busy)]);
 
     private void Run()
@@ -132,6 +143,7 @@ internal sealed class LoaderInvocation
 
         try
         {
+            _timerStartedAt = _time.GetTimestamp();
             _timeoutTimer = _time.CreateTimer(
                 static call => ((LoaderInvocation)call!).Abort(), this, _loader.Timeout, Timeout.InfiniteTimeSpan);
             ContinueSynchronously(

@@ -47,6 +47,7 @@ internal sealed class LoaderInvoker(
     {
         LoadContext context = purpose is LoadPurpose.Refresh ? _refreshContext : _loadContext;
         if (flights is [{ Validator: { } validator }]) context = context with { Validator = validator };
+        if (options.ReportsProgress) context = context with { ReportProgress = flights[0].Call!.RestartTimeout };
         try
         {
             return Task.Factory.StartNew(

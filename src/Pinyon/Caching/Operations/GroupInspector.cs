@@ -84,9 +84,22 @@ internal sealed class GroupInspector(
         // Update the hot keys here, because the periodic update runs only if the group has a near cache.
         hotKeys.Tick(node.EntryTime.Now);
         PeerResult result = PeerResultMapper.ToResult(entry, attributes.ContentType);
-        if (entry.CacheStatus.IsStale) result = result with { CacheStatus = GetStaleStatus(key, entry) };
+        if (entry.CacheStatus.IsStale)
+        {
+            result = result with { Type = entry.Type, CacheStatus = GetStaleStatus(key, entry) };
+        }
+
+        if (entry.Type is EntryType.File) result = result with { Value = ReadDescription(key) };
         var usage = new KeyUsage(hotKeys.Contains(key.Hash), [.. group.NearCache?.GetHolderNames(key) ?? []]);
         return result with { Detail = Describe(usage, key, entry, attributes.Tags.Span), NearCacheMilliseconds = 0 };
+    }
+
+    // A file's length can exceed that field of the result, so the result has the description, without the head.
+    private byte[] ReadDescription(in CacheKey key)
+    {
+        var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
+        reader.Peek(key, ref buffer, out _);
+        return FileDescription.Decode(buffer.Value) is { } file ? (file with { Head = default }).Encode() : [];
     }
 
     // Returns the status with which the next read gets a stale value: at once, or only if its load fails.

@@ -2,6 +2,7 @@ using Pinyon.Analysis;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
+using Pinyon.Groups;
 using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.NearCaching;
@@ -28,6 +29,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     /// <summary>Creates the empty local store of a group and connects its components.</summary>
     /// <param name="options">The group's options.</param>
     /// <param name="hasShare">False for a database, which gets its guaranteed share at its first write.</param>
+    /// <param name="parent">The <see cref="Parent"/>, which must be disposed after this group.</param>
     /// <param name="shared">The memory and tables that all groups share.</param>
     /// <param name="atomic">Creates the group's part of the layer of atomic operations.</param>
     /// <param name="views">The source of the current cluster view.</param>
@@ -35,6 +37,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     public LocalGroup(
         GroupOptions options,
         bool hasShare,
+        LocalGroup? parent,
         GroupResources shared,
         AtomicExecutorFactory atomic,
         ViewPublisher views,
@@ -45,16 +48,18 @@ internal sealed class LocalGroup : IAsyncDisposable
         ReplicationContext replication = shared.Replication;
         Name = options.Name;
         Options = options;
+        Parent = parent;
         SlotMapping = SlotMapping.Create(options.SlotSource, options.Name);
         _node = node;
         Analyzer = new GroupAnalyzer(options, shared.KeyHistory, shared.KeyPatterns, node.Clock);
 
         // 1. The store, and access to its entries.
-        _share = memory.AddShare(options.CapacityShare, isActive: hasShare);
+        _share = parent?._share ?? memory.AddShare(options.CapacityShare, isActive: hasShare);
         long budgetBytes = _share.PlannedBytes;
         bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes, memory);
         double entryFraction = hasNearCache ? 1 - NearCacheCoordinator.CacheFraction : 1;
         long entryBytes = (long)((budgetBytes - GroupStoreFactory.GetTableBytes(budgetBytes)) * entryFraction);
+        if (parent is not null) entryFraction *= SliceGroup.MemoryWeight;
         _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes, memory.Bytes);
         Watermarks = new InvalidationWatermarks(GroupStoreFactory.GetWatermarkBytes(budgetBytes, plan));
         Origin = new OriginHealth(node.Time, options.MaxConcurrentLoads);
@@ -187,8 +192,11 @@ internal sealed class LocalGroup : IAsyncDisposable
 
     public string Name { get; }
 
-    /// <summary>The group's options. Only <see cref="Groups.GroupRegistry"/> changes them.</summary>
+    /// <summary>The group's options. Only <see cref="GroupRegistry"/> changes them.</summary>
     public GroupOptions Options { get; }
+
+    /// <summary>For a <see cref="SliceGroup"/>, the group whose files it stores and whose memory it uses.</summary>
+    public LocalGroup? Parent { get; }
 
     /// <summary>The group's default expiration times.</summary>
     public ExpirationPolicy Expiration { get; }
@@ -305,7 +313,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     {
         // Dispose the components in reverse order of creation. The using declarations dispose each one even if another
         // throws.
-        using BudgetShare share = _share;
+        using BudgetShare? share = Parent is null ? _share : null;
         using EntryStore store = _store;
         await using NearCacheCoordinator? nearCache = NearCache;
         using GroupReplicator replicas = Replicas;

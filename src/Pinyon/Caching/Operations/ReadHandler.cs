@@ -178,7 +178,9 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     {
         if (waiter.IssuedTicket != 0)
         {
-            var load = new RunningLoad(waiter.IssuedTicket, (uint)group.LoadLeases.LoadTimeoutMilliseconds);
+            TimeSpan extension = waiter.Flight?.Call?.Extension ?? TimeSpan.Zero;
+            double timeout = group.LoadLeases.LoadTimeoutMilliseconds + extension.TotalMilliseconds;
+            var load = new RunningLoad(waiter.IssuedTicket, (uint)timeout);
             return new PeerResult(PeerStatus.LoadRunning) { Detail = load };
         }
 

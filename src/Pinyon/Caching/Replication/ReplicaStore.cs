@@ -224,6 +224,15 @@ internal sealed class ReplicaStore(
         }
     }
 
+    /// <summary>Replaces the descriptions of files by removals, for a member that could take them for values.</summary>
+    public void OmitFiles(Span<PeerItem> items)
+    {
+        foreach (ref PeerItem item in items)
+        {
+            if (item.Type is EntryType.File) item = CreateRemovalItem(new ReplicaWrite(item.Key, item.State!.Version));
+        }
+    }
+
     /// <summary>
     /// Handles a replicated entry that does not fit. Unless this node can make space for a repetition, counts the
     /// entry, and removes the key's older value, which is now stale.

@@ -5,6 +5,7 @@ using System.Text;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Placement;
+using Pinyon.Values;
 using Pinyon.Views;
 using Pinyon.Views.Slots;
 
@@ -226,6 +227,7 @@ internal sealed class ReplicationSender(
     private ValueTask<PeerReply> SendItemsAsync(
         MemberLink link, PeerItem[] items, Deadline? writerDeadline, CancellationToken cancellationToken)
     {
+        if (!link.Understands(FileDescription.MinProtocolVersion)) entries.OmitFiles(items);
         entries.MarkDropped(items);
         TimeSpan timeout = writerDeadline?.Remaining ?? BackgroundTimeout;
         return CallAsync(link, PeerOperation.Replicate, items, timeout, cancellationToken);

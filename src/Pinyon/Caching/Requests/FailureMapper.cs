@@ -111,7 +111,7 @@ internal static class FailureMapper
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
             PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
             PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
-            PeerStatus.WrongType => new ItemOutcome(default, CreateWrongTypeException()),
+            PeerStatus.WrongType => new ItemOutcome(default, CreateWrongTypeException(type: null)),
             PeerStatus.OutOfMemory => Fail(
                 CacheFailure.OutOfMemory,
                 "The group is full on the key's owner or replica and may not evict entries. Remove entries or add "
@@ -120,16 +120,20 @@ internal static class FailureMapper
         };
 
     /// <summary>Returns the error for reading or updating the value of an entry that is not a string.</summary>
-    public static CacheException CreateWrongTypeException() => new(
-        CacheFailure.WrongType,
-        "The key holds a collection, not a string. Use the Redis commands for its type, or replace the entry.");
+    /// <param name="type">The entry's type, or null if its owner has not named it.</param>
+    public static CacheException CreateWrongTypeException(EntryType? type) => new(CacheFailure.WrongType, type switch
+    {
+        EntryType.File => FileDescription.NotAValueMessage,
+        null => "The key holds a collection or a file in slices, not a string. Use the commands for its type.",
+        _ => "The key holds a collection, not a string. Use the Redis commands for its type, or replace the entry.",
+    });
 
     /// <summary>
     /// Returns the error of a read whose caller expects a string: the outcome's own error, an error for another data
     /// type, or null.
     /// </summary>
     public static CacheException? GetReadError(in ItemOutcome outcome) =>
-        outcome.Error ?? (outcome.Result.Type is EntryType.String ? null : CreateWrongTypeException());
+        outcome.Error ?? (outcome.Type is EntryType.String ? null : CreateWrongTypeException(outcome.Type));
 
     // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
     // For a procedure, such a rejection proves nothing, because the write may have been applied and only its large

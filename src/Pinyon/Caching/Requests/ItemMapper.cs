@@ -84,11 +84,15 @@ internal static class ItemMapper
         if (result.Status is PeerStatus.Found && result.Type is not EntryType.String)
         {
             result.Stream?.Dispose();
-            throw FailureMapper.CreateWrongTypeException();
+            throw FailureMapper.CreateWrongTypeException(result.Type);
         }
 
         return ToEntryOfAnyType(result);
     }
+
+    /// <summary>Works like <see cref="ToEntry(in PeerResult)"/>, but also returns the description of a file.</summary>
+    public static CacheEntry? ToEntryOrFile(PeerResult result) =>
+        result.Type is EntryType.File ? ToEntryOfAnyType(result) : ToEntry(result);
 
     /// <summary>Returns the entry that a read found, even if it is a collection, or null for a miss.</summary>
     public static CacheEntry? ToEntryOfAnyType(PeerResult result)
@@ -120,6 +124,7 @@ internal static class ItemMapper
             ContentType = buffer.ContentType,
             CacheStatus = entry.CacheStatus,
             ETagVersion = entry.ETagVersion,
+            Type = entry.Type,
         };
 
     public static ExportedEntry ToExportedEntry(PeerScanEntry entry) => new()

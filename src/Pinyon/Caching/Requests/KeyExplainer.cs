@@ -53,7 +53,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             MissCause = isMissing ? usage.MissCause : null,
             MissingFor = isMissing ? TimeSpan.FromSeconds(usage.MissingSeconds) : null,
             Type = hasValue ? type : null,
-            Length = hasValue ? usage.Length : null,
+            Length = hasValue ? FileDescription.Decode(result.Value)?.Length ?? usage.Length : null,
             Tags = [.. TagList.Describe(tags)],
         };
     }

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;
+using Pinyon.Values;
 
 namespace Pinyon.Requests;
 
@@ -18,32 +19,33 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     /// <summary>Reads a string.</summary>
     /// <param name="key">The key to read.</param>
     /// <param name="load">Whether to call the loader on a miss.</param>
-    /// <param name="streams">Whether to return a large value as a stream instead of copying it.</param>
+    /// <param name="mode">What the caller accepts instead of a whole value.</param>
     /// <param name="options">The bytes that the owner may omit; see <see cref="CacheEntry.OmittedLength"/>.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     public ValueTask<CacheEntry?> GetAsync(
-        in CacheKey key, bool load, bool streams, PeerReadOptions? options, CancellationToken cancellationToken)
+        in CacheKey key, bool load, ReadMode mode, PeerReadOptions? options, CancellationToken cancellationToken)
     {
         ItemMapper.ThrowIfEmpty(key);
         if (node.Meter.StartRequest(load ? "get" : "get_if_present", _group.Name) is not { } watch)
         {
-            return GetCoreAsync(key, load, streams, options, cancellationToken);
+            return GetCoreAsync(key, load, mode, options, cancellationToken);
         }
 
-        return watch.CompleteAsync(GetCoreAsync(key, load, streams, options, cancellationToken), ResultTags.ForEntry);
+        return watch.CompleteAsync(GetCoreAsync(key, load, mode, options, cancellationToken), ResultTags.ForEntry);
     }
 
     /// <summary>
     /// Reads a string for a response. A small value in this node's store or near cache is copied into
-    /// <paramref name="buffer"/>. A large value is returned as a stream.
+    /// <paramref name="buffer"/>. A large value is returned as a stream, which the mode must allow.
     /// </summary>
-    public ValueTask<CacheEntry?> OpenAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token)
+    public ValueTask<CacheEntry?> OpenAsync(
+        CacheKey key, bool load, ReadMode mode, ValueBuffer buffer, CancellationToken token)
     {
         ItemMapper.ThrowIfEmpty(key);
         key = key.WithSlot(_group.SlotMapping);
         return node.Meter.StartRequest(load ? "get" : "get_if_present", _group.Name) is { } watch
-            ? watch.CompleteAsync(OpenCoreAsync(key, load, buffer, token), ResultTags.ForEntry)
-            : OpenCoreAsync(key, load, buffer, token);
+            ? watch.CompleteAsync(OpenCoreAsync(key, load, mode, buffer, token), ResultTags.ForEntry)
+            : OpenCoreAsync(key, load, mode, buffer, token);
     }
 
     /// <summary>
@@ -77,12 +79,18 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     }
 
     /// <summary>Reads a string at its owner.</summary>
-    public ValueTask<CacheEntry?> RequestAsync(in PeerItem item, bool load, bool streams, CancellationToken token)
+    public ValueTask<CacheEntry?> RequestAsync(in PeerItem item, bool load, ReadMode mode, CancellationToken token)
     {
         _group.Counters.Gets.Add(1);
         PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
-        return router.Frames.SendAsync(operation, item, streams, static result => ItemMapper.ToEntry(result), token);
+        Func<PeerResult, CacheEntry?> convert =
+            mode is ReadMode.StreamOrFile ? ItemMapper.ToEntryOrFile : static result => ItemMapper.ToEntry(result);
+        return router.Frames.SendAsync(operation, item, streams: mode is not ReadMode.Copy, convert, token);
     }
+
+    private static bool IsAccepted(LocalReadStatus status, in EntryHeader entry, ReadMode mode) =>
+        status is LocalReadStatus.Hit
+        || (status, entry.Type, mode) is (LocalReadStatus.WrongType, EntryType.File, ReadMode.StreamOrFile);
 
     private ValueTask<bool> CopyToCoreAsync(in CacheKey key, IBufferWriter<byte> destination, CancellationToken token)
     {
@@ -95,45 +103,48 @@ internal sealed class KeyGetter(RequestRouter router, NodeContext node)
     private ValueTask<bool> CompleteCopyAsync(
         LocalReadStatus status, in CacheKey key, IBufferWriter<byte> destination, CancellationToken token) =>
         ValueCopier.CopyAsync(
-            CompleteAsync(status, key, load: true, streams: true, options: null, token), destination, token);
+            CompleteAsync(status, type: null, key, load: true, ReadMode.Stream, options: null, token),
+            destination,
+            token);
 
     private ValueTask<CacheEntry?> GetCoreAsync(
-        in CacheKey key, bool load, bool streams, PeerReadOptions? options, CancellationToken cancellationToken)
+        in CacheKey key, bool load, ReadMode mode, PeerReadOptions? options, CancellationToken cancellationToken)
     {
-        var buffer = new EntryBuffer(streams ? PeerResult.MaxInlineValueLength : int.MaxValue);
+        var buffer = new EntryBuffer(mode is ReadMode.Copy ? int.MaxValue : PeerResult.MaxInlineValueLength);
         LocalReadStatus status = _local.Read(_local.WithSlot(key), load, ref buffer, out EntryHeader entry);
-        if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
-        return CompleteAsync(status, key, load, streams, options, cancellationToken);
+        if (IsAccepted(status, entry, mode)) return new(ItemMapper.ToEntry(entry, buffer));
+        return CompleteAsync(status, entry.Type, key, load, mode, options, cancellationToken);
     }
 
     private ValueTask<CacheEntry?> OpenCoreAsync(
-        in CacheKey key, bool load, ValueBuffer pooled, CancellationToken token)
+        in CacheKey key, bool load, ReadMode mode, ValueBuffer pooled, CancellationToken token)
     {
         var buffer = new EntryBuffer(LocalAccessor.MaxCopiedLength) { Pooled = pooled };
         LocalReadStatus status = _local.Read(key, load, ref buffer, out EntryHeader entry);
-        if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
+        if (IsAccepted(status, entry, mode)) return new(ItemMapper.ToEntry(entry, buffer));
         pooled.ReturnArray();
         bool isLarge = status is LocalReadStatus.NeedsRequest && entry.Length > LocalAccessor.MaxCopiedLength;
         return isLarge
-            ? OpenLargeAsync(key, load, token)
-            : CompleteAsync(status, key, load, streams: true, options: null, token);
+            ? OpenLargeAsync(key, load, mode, token)
+            : CompleteAsync(status, entry.Type, key, load, mode, options: null, token);
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private ValueTask<CacheEntry?> OpenLargeAsync(in CacheKey key, bool load, CancellationToken token) =>
+    private ValueTask<CacheEntry?> OpenLargeAsync(in CacheKey key, bool load, ReadMode mode, CancellationToken token) =>
         _local.TryOpen(key, out PeerResult value)
             ? new(ItemMapper.ToEntry(value))
-            : RequestAsync(new PeerItem(key), load, streams: true, token);
+            : RequestAsync(new PeerItem(key), load, mode, token);
 
     // Not inlined, so that a hit does not clear the stack space of a request.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private ValueTask<CacheEntry?> CompleteAsync(
-        LocalReadStatus status, in CacheKey key, bool load, bool streams, PeerReadOptions? options,
+        LocalReadStatus status, EntryType? type, in CacheKey key, bool load, ReadMode mode, PeerReadOptions? options,
         CancellationToken cancellationToken) => status switch
         {
             LocalReadStatus.Miss => default,
-            LocalReadStatus.WrongType => ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException()),
+            LocalReadStatus.WrongType =>
+                ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException(type)),
             _ => RequestAsync(
-                new(key.WithSlot(_group.SlotMapping)) { ReadOptions = options }, load, streams, cancellationToken),
+                new(key.WithSlot(_group.SlotMapping)) { ReadOptions = options }, load, mode, cancellationToken),
         };
 }

@@ -8,7 +8,7 @@ namespace Pinyon.Scans;
 /// <summary>Lists, counts and exports a group's local entries in a set of slots, one page at a time.</summary>
 /// <remarks>
 /// An entry that exists during the whole scan is visited at least once. The scan skips invalidated and stale entries,
-/// and cached "not found" results.
+/// and cached "not found" results. It lists the keys of files, but exports no entry for them.
 /// </remarks>
 internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, EntryWriter writer, MonotonicTime time)
 {
@@ -93,7 +93,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     {
         var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
         reader.Peek(key, ref buffer, out EntryHeader entry);
-        if (entry.State is not EntryState.Found) return null;
+        if (entry.State is not EntryState.Found || entry.Type is EntryType.File) return null;
 
         return new PeerScanEntry(
             key.Bytes,

@@ -119,9 +119,10 @@ internal readonly record struct PeerResult(
     public PeerResult Trim(PeerReadOptions? options)
     {
         if (options is null || Status is not PeerStatus.Found) return this;
-        int omitted = Value.Length > options.MaxLength
-            ? Value.Length
-            : ValueStream.GetOffset(options.Start, Value.Length);
+
+        // A position refers to a file, and not to its description.
+        Index start = Type is EntryType.File ? Index.Start : options.Start;
+        int omitted = Value.Length > options.MaxLength ? Value.Length : ValueStream.GetOffset(start, Value.Length);
         if (omitted == 0) return this;
 
         // Do not return an empty slice, which would keep the whole value in memory.

@@ -47,7 +47,7 @@ internal enum LoadNesting : byte
 
 /// <summary>Describes the load of a result with the status <see cref="PeerStatus.LoadRunning"/>.</summary>
 /// <param name="Ticket">Identifies the caller's wait at the owner. It is never zero.</param>
-/// <param name="TimeoutMilliseconds">The owner's load timeout, which a client may not know.</param>
+/// <param name="TimeoutMilliseconds">The owner's timeout for this load, counted from the load's start.</param>
 internal sealed record RunningLoad(ulong Ticket, uint TimeoutMilliseconds) : PeerDetail;
 
 /// <summary>

@@ -48,6 +48,9 @@ internal sealed class CacheGroupTable(
         ? _laterGroups.GetOrAdd(group, create)
         : null;
 
+    /// <summary>Returns the <see cref="SliceGroup"/> of a group, or null if the group cannot have one.</summary>
+    public CacheGroup? OpenSlices(string name) => OpenUndeclared(SliceGroup.GetName(name));
+
     /// <summary>Returns the groups of all applications of the cluster that track dependencies.</summary>
     public Dictionary<CacheGroup, DependencyTracking> OpenTracking()
     {

@@ -64,24 +64,29 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
     /// Works like <see cref="CacheGroup.OpenReadAsync"/>, but loads only if <paramref name="load"/> is true.
     /// </summary>
     public async ValueTask<CacheEntryStream?> OpenAtAsync(
-        CacheKey key, bool load, Index start, CancellationToken cancellationToken = default)
-    {
-        PeerReadOptions? options = start.Equals(Index.Start) ? null : new(start);
-        return await _getter.GetAsync(key, load, streams: true, options, cancellationToken) is { } entry
+        CacheKey key, bool load, Index start, CancellationToken cancellationToken = default) =>
+        await ReadFromAsync(key, load, start, ReadMode.Stream, cancellationToken) is { } entry
             ? new CacheEntryStream(entry, start)
             : null;
-    }
 
     /// <summary>
     /// Reads a key like <see cref="CacheGroup.GetAsync"/>, but returns a value above 64 KB in
     /// <see cref="CacheEntry.Stream"/>, which the caller must dispose. Loads only if <paramref name="load"/> is true.
     /// </summary>
     public ValueTask<CacheEntry?> OpenAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
-        _getter.GetAsync(key, load, streams: true, options: null, cancellationToken);
+        _getter.GetAsync(key, load, ReadMode.Stream, options: null, cancellationToken);
+
+    /// <summary>
+    /// Works like <see cref="OpenAsync"/>, but may omit the bytes before <paramref name="start"/>, and also returns the
+    /// description of a file.
+    /// </summary>
+    public ValueTask<CacheEntry?> OpenValueOrFileAsync(CacheKey key, bool load, Index start, CancellationToken token) =>
+        ReadFromAsync(key, load, start, ReadMode.StreamOrFile, token);
 
     /// <inheritdoc cref="KeyGetter.OpenAsync"/>
-    public ValueTask<CacheEntry?> OpenIntoAsync(CacheKey key, bool load, ValueBuffer buffer, CancellationToken token) =>
-        _getter.OpenAsync(key, load, buffer, token);
+    public ValueTask<CacheEntry?> OpenIntoAsync(
+        CacheKey key, bool load, bool acceptsFile, ValueBuffer buffer, CancellationToken token) =>
+        _getter.OpenAsync(key, load, acceptsFile ? ReadMode.StreamOrFile : ReadMode.Stream, buffer, token);
 
     /// <summary>Works like <see cref="OpenAsync"/>, but never loads, and also returns an encoded collection.</summary>
     public ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
@@ -198,4 +203,8 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
 
     /// <summary>Returns the default attributes of an entry that is created at <paramref name="now"/>.</summary>
     public EntryAttributes CreateAttributes(long now) => Procedures.Entries.CreateAttributes(now);
+
+    private ValueTask<CacheEntry?> ReadFromAsync(
+        CacheKey key, bool load, Index start, ReadMode mode, CancellationToken token) =>
+        _getter.GetAsync(key, load, mode, start.Equals(Index.Start) ? null : new PeerReadOptions(start), token);
 }

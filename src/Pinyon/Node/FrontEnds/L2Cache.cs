@@ -168,7 +168,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
-        if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
+        if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException(result.Type);
         if (!isStableLocalKey && call.ReadLease is null) changeToken = null;
         if (isStableLocalKey && call.ReadLease is null) result = router.LocalGroup.KeyReader.AddTags(key, result);
         changeToken?.Grant(result, call.ReadLease, sentAt, sentAtEntryTime);

@@ -91,7 +91,7 @@ internal sealed class BatchMapper(RequestRouter router, NodeContext node)
         {
             Key = key,
             Entry = status is LocalReadStatus.Hit ? ItemMapper.ToEntry(entry, buffer) : null,
-            Error = status is LocalReadStatus.WrongType ? FailureMapper.CreateWrongTypeException() : null,
+            Error = status is LocalReadStatus.WrongType ? FailureMapper.CreateWrongTypeException(entry.Type) : null,
         };
         return status is not LocalReadStatus.NeedsRequest;
     }

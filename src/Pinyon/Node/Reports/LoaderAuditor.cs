@@ -43,6 +43,7 @@ internal sealed class LoaderAuditor
     {
         bool exists = view.TryPeek(key.Span, out EntryMetadata entry);
         if (!exists || entry.Length > StalenessAuditor.MaxValueBytes) return default;
+        if (entry.Attributes.Type is EntryType.File) return default;
 
         byte[] value = new byte[entry.Length];
         if (!view.TryCopy(key.Span, entry.Version, offset: 0, value)) return default;

@@ -49,6 +49,9 @@ internal sealed class MemberReporter(
     /// <summary>The table in which the front ends count the requests of their clients.</summary>
     public ClientLoadTable ClientLoads { get; } = new(node.Clock);
 
+    /// <summary>The groups that operators know. The slices of files count as a part of their group.</summary>
+    private IEnumerable<LocalGroup> Reported => groups.All.Where(group => group.Parent is null);
+
     /// <summary>Adds a source that completes all later reports.</summary>
     public void AddSource(IReportSource source) => ImmutableInterlocked.Update(ref _sources, all => all.Add(source));
 
@@ -129,7 +132,7 @@ internal sealed class MemberReporter(
         Task<NodeSnapshot?[]> replies = Task.WhenAll(clients.Select(AskClientAsync));
         long uptimeSeconds = (node.Time.Now / TimeSpan.MillisecondsPerSecond) + 1;
         uint window = (uint)Math.Min(GroupAnalyzer.GetWindowSeconds(node.Clock), uptimeSeconds);
-        GroupSnapshot[] own = [.. groups.All.SelectMany(group => group.Inspector.Analyze())];
+        GroupSnapshot[] own = [.. Reported.SelectMany(group => group.Inspector.Analyze())];
 
         NodeSnapshot[] others = [.. (await replies).OfType<NodeSnapshot>()];
         return new NodeSnapshot(
@@ -193,7 +196,7 @@ internal sealed class MemberReporter(
 
     private GroupReport[] CreateGroupReports(bool diagnose)
     {
-        LocalGroup[] stored = [.. groups.All.OrderBy(group => group.Name, StringComparer.Ordinal)];
+        LocalGroup[] stored = [.. Reported.OrderBy(group => group.Name, StringComparer.Ordinal)];
         ILookup<LocalGroup, HotKeyReport> hotKeys = stored
             .SelectMany(GetHotKeys, (group, key) => (Group: group, Key: key))
             .OrderByDescending(hot => hot.Key.ReadsPerSecond)
@@ -202,15 +205,17 @@ internal sealed class MemberReporter(
         return Array.ConvertAll(stored, group => new GroupReport(
             group.Name,
             groups.IsDeclared(group.Name),
-            GroupTotals.From(group.Statistics),
+            GroupTotals.From(group.Statistics).WithSlices(FindSlices(group)?.Statistics ?? default),
             [.. hotKeys[group]],
             diagnose ? GroupReport.DescribeSettings(group.Options) : null)
         {
             UnevictableUsage = group.SlotScanner.UnevictableUsage,
             OriginName = group.Options.OriginName,
-            OriginState = group.OriginState,
+            OriginState = group.OriginState ?? FindSlices(group)?.OriginState,
         });
     }
+
+    private LocalGroup? FindSlices(LocalGroup group) => groups.Find(SliceGroup.GetName(group.Name));
 
     private static IEnumerable<HotKeyReport> GetHotKeys(LocalGroup group) => HotKeyReport.Merge(group
         .Inspector.GetHottestKeys(GroupReport.MaxHotKeys)

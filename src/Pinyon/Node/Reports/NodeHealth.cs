@@ -151,8 +151,9 @@ internal sealed class NodeHealth(
         {
             // A slow origin fails no read, so only the reports of the whole cluster mention it.
             if (group.OriginState is not { Fault: not OriginFault.Slow } origin) continue;
+            if (group.Parent?.OriginState is { Fault: not OriginFault.Slow }) continue;
             if (!quotesLoaders) origin = origin with { Reason = "" };
-            yield return OriginJudge.Describe(group.Name, group.Options.OriginName, origin);
+            yield return OriginJudge.Describe((group.Parent ?? group).Name, group.Options.OriginName, origin);
         }
 
         if (groups.Problem is { } settings) yield return new(HealthProblem.Groups, settings);

@@ -1,0 +1,118 @@
+using Pinyon.Server.Loaders;
+using Pinyon.Values;
+
+namespace Pinyon.Server.Files;
+
+/// <summary>One client's stream over one version of a file. It continues at its position after a failure.</summary>
+/// <param name="range">The bytes from the client's first one to the end of the file.</param>
+/// <param name="origin">The origin from the start of the download, which this stream releases.</param>
+/// <param name="ended">Cancels the reads of this download. The stream disposes it.</param>
+/// <param name="time">The clock for timeouts and retries.</param>
+/// <param name="tasks">Observes the end of the reads that are running when the stream is disposed.</param>
+internal sealed class FileDownload(
+    FileRange range, SharedLoader origin, CancellationTokenSource ended, TimeProvider time, BackgroundTasks tasks)
+    : ValueStream(range.Length)
+{
+    // The stream is a sequence of parts. Each comes from the first source that has it:
+    //
+    //   1. the head in the file's description
+    //   2. the slices, unless the file may not be cached
+    //   3. the origin itself, as one range up to the client's last byte
+    //
+    // A slice is missing if its owner's origin has another version. The download's own origin can still have the old
+    // one, because the group's configuration may have changed since.
+
+    /// <summary>The attempts for one position. With their delays, they outlast the failover of a slice.</summary>
+    private const int MaxAttempts = 8;
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
+
+    private Task<ValueStream>? _part;
+    private bool _hasLeftSlices;
+    private bool _isDisposed;
+
+    /// <summary>The position in the file after the client's last byte.</summary>
+    public required long End { private get; init; }
+
+    /// <summary>The first bytes of the file, as far as they are to be used.</summary>
+    public required ReadOnlyMemory<byte> Head { private get; init; }
+
+    /// <summary>The reader of the slices, which this stream disposes, or null if the file is not cached.</summary>
+    public required SliceReader? Slices { private get; init; }
+
+    /// <summary>Is called once when a slice is missing. It throws if the origin must not be asked.</summary>
+    public required Func<Task> OnSliceMissing { private get; init; }
+
+    public override bool IsInStore => true;
+
+    /// <summary>Waits for the first bytes without a retry, while a failure can still be the response's status.</summary>
+    /// <exception cref="FileChangedException">The file must be described again.</exception>
+    public Task StartAsync(CancellationToken cancellationToken) => GetPart().WaitAsync(cancellationToken);
+
+    protected override async ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                ValueStream part = await GetPart().WaitAsync(cancellationToken);
+                return await part.ReadAsync(destination, cancellationToken);
+            }
+            catch (Exception error) when (error is CacheException or (IOException and not FileChangedException))
+            {
+                if (attempt == MaxAttempts) throw new IOException(error.Message, error);
+                ClosePart();
+            }
+
+            // A slice that a slow client has lost can be opened again at once.
+            if (attempt > 1) await Task.Delay(RetryDelay * (1 << (attempt - 1)), time, cancellationToken);
+        }
+    }
+
+    protected override int SendNextTo(IByteSink sink, int count) =>
+        GetPart() is { IsCompletedSuccessfully: true, Result: var part } ? part.SendTo(sink, count) : 0;
+
+    protected override void Dispose(bool disposing)
+    {
+        if (!Interlocked.Exchange(ref _isDisposed, true)) tasks.Observe(CloseAsync());
+        base.Dispose(disposing);
+    }
+
+    private Task<ValueStream> GetPart()
+    {
+        if (_part is { IsCompletedSuccessfully: true, Result: var part } && part.Position == part.Length) ClosePart();
+        return _part ??= OpenPartAsync(range.Start + Position);
+    }
+
+    private async Task<ValueStream> OpenPartAsync(long position)
+    {
+        if (position < Head.Length) return new MemoryValueStream(Head[(int)position..]);
+        if (Slices is not null && !_hasLeftSlices)
+        {
+            if (await Slices.OpenAsync(position) is { } slice) return slice;
+            await OnSliceMissing();
+            _hasLeftSlices = true;
+        }
+
+        return await OriginStream.OpenAsync(origin, range with { Start = position, End = End }, time, ended.Token)
+            ?? throw new FileChangedException();
+    }
+
+    private void ClosePart()
+    {
+        if (_part is { IsCompletedSuccessfully: true, Result: var part }) part.Dispose();
+        _part = null;
+    }
+
+    private async Task CloseAsync()
+    {
+        using (ended)
+        {
+            await ended.CancelAsync();
+            if (_part is Task opening) await opening.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            ClosePart();
+            if (Slices is not null) await Slices.DisposeAsync();
+            origin.Release();
+        }
+    }
+}

@@ -1,0 +1,132 @@
+using Pinyon.Server.Api;
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Loaders;
+using Pinyon.Values;
+
+namespace Pinyon.Server.Files;
+
+/// <summary>Turns the descriptions of files into streams, on the node that a client has asked.</summary>
+/// <remarks>
+/// A value that is too large for one entry is cached as a <see cref="FileDescription"/> under its key, and as slices in
+/// a <see cref="Groups.SliceGroup"/>. Only the description has a lifetime and tags. A slice's name determines its
+/// bytes, so slices need no invalidation, and each is loaded once by its own owner.
+/// </remarks>
+internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvider time)
+{
+    /// <summary>How many versions of a changing file a read tries before it has sent anything.</summary>
+    private const int MaxVersions = 3;
+
+    /// <summary>The slices that are read ahead may borrow a quarter of the memory for requests.</summary>
+    private readonly MemoryBudget _readAhead =
+        new(node.Api.RequestMemory.MaxBytes / 4, parent: node.Api.RequestMemory, share: 0);
+
+    /// <summary>Returns a stream over the entry that a read has found, which may describe a file.</summary>
+    /// <returns>A stream that the caller must dispose, or null if the key or its first slice is missing.</returns>
+    public async ValueTask<CacheEntryStream?> OpenAsync(
+        CacheGroup group, ValueRead read, CacheEntry? found, CancellationToken cancellationToken)
+    {
+        for (int attempt = 1; found is { Type: EntryType.File } entry; attempt++)
+        {
+            try
+            {
+                return await OpenVersionAsync(group, read with { Key = read.Key.Copy() }, entry, cancellationToken);
+            }
+            catch (OriginException exception)
+            {
+                throw exception.ToCacheException();
+            }
+            catch (FileChangedException exception)
+            {
+                if (!read.Load) return null;
+                if (attempt == MaxVersions) throw new CacheException(CacheFailure.LoadFailed, exception.Message);
+            }
+
+            found = await group.Api.OpenValueOrFileAsync(read.Key, read.Load, read.Range.Start, cancellationToken);
+        }
+
+        return found is { } value ? new CacheEntryStream(value, read.Range.Start) : null;
+    }
+
+    /// <summary>Removes a key's description, unless another reader has replaced it. Returns whether it has.</summary>
+    private static async Task<bool> TryRemoveAsync(CacheGroup group, CacheKey key, FileDescription? file)
+    {
+        CacheEntry? current = await group.Api.OpenValueOrFileAsync(key, load: false, ^0, CancellationToken.None);
+        return current is { Type: EntryType.File } entry
+            && FileDescription.Decode(entry.Bytes)?.Generation == file?.Generation
+            && await group.RemoveAsync(key, entry.Version, CancellationToken.None);
+    }
+
+    private async Task<CacheEntryStream?> OpenVersionAsync(
+        CacheGroup group, ValueRead read, CacheEntry entry, CancellationToken cancellationToken)
+    {
+        // 1. Check that the description belongs to this key and to an origin.
+        FileDescription? file = FileDescription.Decode(entry.Bytes);
+        if (groups.FindOrigin(group.Name) is not { } origin)
+        {
+            throw new ApiException(ApiError.WrongType, "The key holds a file. Ask a node that has the group's origin.");
+        }
+
+        if (file?.KeyHash != StableHash.Of(read.Key.Bytes.Span))
+        {
+            await TryRemoveAsync(group, read.Key, file);
+            throw new FileChangedException();
+        }
+
+        // 2. A description that was not stored has no later reader, so its slices would be useless. Its version changes
+        //    with each load, so the origin's version becomes the ETag.
+        bool isCached = entry.Status is not CacheEntryStatus.Uncacheable;
+        if (!isCached)
+        {
+            file = origin.Loader is IFileOrigin files ? await files.LocalizeAsync(read.Key, file) : null;
+            if (file is null) return null;
+            entry = entry with { ETagVersion = (ulong)file.Version };
+        }
+
+        // 3. Wait for the first bytes, unless the response has none.
+        (long start, long end) = read.Range.Locate(file.Length);
+        FileDownload download = CreateDownload(group, origin, read, entry.Status, file);
+        var value = new CacheEntryStream(entry with { Bytes = default, Stream = download, OmittedLength = start });
+        try
+        {
+            if (start < end && read.NeedsBytes?.Invoke(value) is not false) await download.StartAsync(cancellationToken);
+            return value;
+        }
+        catch
+        {
+            await value.DisposeAsync();
+            throw;
+        }
+    }
+
+    private FileDownload CreateDownload(
+        CacheGroup group, GroupOrigin origin, ValueRead read, CacheEntryStatus status, FileDescription file)
+    {
+        (long start, long end) = read.Range.Locate(file.Length);
+        bool isSliced = status is not CacheEntryStatus.Uncacheable && read.Key.Bytes.Length <= FileRange.MaxKeyLength;
+        CacheGroup? slices = isSliced ? node.Api.Groups.OpenSlices(group.Name) : null;
+
+        // An older description waits for its first slice, so that a changed file is noticed before the response starts.
+        bool usesHead = end <= file.Head.Length || status is CacheEntryStatus.Loaded or CacheEntryStatus.Revalidated;
+        var ended = new CancellationTokenSource();
+        var range = new FileRange(read.Key, file.Version, start, file.Length);
+        return new FileDownload(range, origin.Acquire(), ended, time, node.Api.Tasks)
+        {
+            End = end,
+            Head = usesHead ? file.Head : default,
+            Slices = slices is null
+                ? null
+                : new SliceReader(slices.Api, read.Key, file, end, _readAhead, time)
+                {
+                    Loads = read.Load,
+                    Ended = ended.Token,
+                },
+            OnSliceMissing = ForgetVersionAsync,
+        };
+
+        async Task ForgetVersionAsync()
+        {
+            if (!read.Load) throw new FileChangedException("A slice is not cached, and the read may not load it");
+            if (await TryRemoveAsync(group, read.Key, file)) origin.Mismatches.Record(read.Key);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+using Pinyon.FrontEnds;
+using Pinyon.Values;
+
+namespace Pinyon.Server.Files;
+
+/// <summary>Reads the slices of one download in order, and the next ones ahead of the client.</summary>
+/// <param name="slices">The group of the slices.</param>
+/// <param name="key">The key of the file.</param>
+/// <param name="file">The description of the file.</param>
+/// <param name="end">The position after the last byte that the client needs.</param>
+/// <param name="budget">The node's memory for the slices that all downloads hold.</param>
+/// <param name="time">The clock by which the pace of the client is measured.</param>
+internal sealed class SliceReader(
+    GroupApi slices, CacheKey key, FileDescription file, long end, MemoryBudget budget, TimeProvider time)
+    : IAsyncDisposable
+{
+    // A slice that is read ahead is copied into the heap. If it were only loaded, it could be evicted before its turn,
+    // and an open stream would occupy a pin or its connection's credit. While the budget has no memory, nothing is read
+    // ahead, and the client's slice is streamed like any large value.
+    //
+    // The number of slices ahead follows Little's law: the time until a slice begins to arrive, divided by the time
+    // that the client needs for one. A slow client therefore holds none, and neither does a client of local hits.
+    public const int MaxSlicesAhead = 8;
+
+    /// <summary>The number of slices ahead while the first one is late, and the client's pace is unknown.</summary>
+    private const int InitialSlicesAhead = 4;
+
+    /// <summary>The part of its time that a client may wait for slices before they are read ahead.</summary>
+    private const double ToleratedWait = 0.1;
+
+    /// <summary>The factor by which a quick slice lowers the expected latency. A slow one raises it at once.</summary>
+    private const double LatencyDecay = 0.875;
+
+    private readonly Queue<Task<ValueStream?>> _ahead = [];
+    private long _index = -1;
+    private bool _isCurrentReserved;
+    private long? _returnedAt;
+    private TimeSpan _latency;
+
+    /// <summary>Whether a missing slice is loaded.</summary>
+    public required bool Loads { private get; init; }
+
+    /// <summary>Is cancelled before this reader is disposed.</summary>
+    public required CancellationToken Ended { private get; init; }
+
+    /// <summary>
+    /// Returns the bytes from a position up to at most the end of its slice. The caller must have disposed the previous
+    /// stream, and never goes back or skips a slice.
+    /// </summary>
+    /// <returns>Null if the slice is missing.</returns>
+    public async Task<ValueStream?> OpenAsync(long position)
+    {
+        // 1. Take the slice from the queue, unless the caller repeats it after a failure.
+        ReleaseCurrent();
+        (long index, long offset) = Math.DivRem(position, file.SliceLength);
+        TimeSpan? pace = _returnedAt is { } returnedAt ? time.GetElapsedTime(returnedAt) : null;
+        Task<ValueStream?>? early = index != _index && _ahead.Count > 0 ? _ahead.Dequeue() : null;
+        _isCurrentReserved = early is not null;
+        _index = index;
+
+        // 2. Request the following slices before waiting for this one.
+        Task<ValueStream?> opening = early ?? OpenSliceAsync(index, (int)offset);
+        ReadAhead(pace is { } known ? CountSlicesAhead(known) : opening.IsCompleted ? 0 : InitialSlicesAhead);
+        ValueStream? slice = await opening;
+
+        // 3. A slice that was read ahead reports no failure, so read it again.
+        if (slice is null && early is not null) slice = await OpenSliceAsync(index, (int)offset);
+        _returnedAt = time.GetTimestamp();
+        return slice is MemoryValueStream && !_isCurrentReserved ? await HoldAsync(slice) : slice;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        ReleaseCurrent();
+        while (_ahead.TryDequeue(out Task<ValueStream?>? fetch))
+        {
+            if (await fetch is { } slice) await slice.DisposeAsync();
+            budget.Release(file.SliceLength);
+        }
+    }
+
+    private int CountSlicesAhead(TimeSpan pace) =>
+        (int)Math.Min((_latency / (pace + TimeSpan.FromTicks(1))) + 1 - ToleratedWait, MaxSlicesAhead);
+
+    private void ReadAhead(int count)
+    {
+        for (long next = _index + 1 + _ahead.Count; next <= _index + count && next * file.SliceLength < end; next++)
+        {
+            if (!budget.TryReserve(file.SliceLength)) return;
+            _ahead.Enqueue(FetchAsync(next));
+        }
+    }
+
+    private async Task<ValueStream?> FetchAsync(long index)
+    {
+        try
+        {
+            ValueStream? slice = await OpenSliceAsync(index, offset: 0);
+            return slice is null or MemoryValueStream ? slice : await MemoryValueStream.CopyAsync(slice, Ended);
+        }
+        catch (Exception)
+        {
+            // The error occurs again if the client gets as far as this slice.
+            return null;
+        }
+    }
+
+    private async Task<ValueStream?> OpenSliceAsync(long index, int offset)
+    {
+        long start = index * file.SliceLength;
+        var range = new FileRange(key, file.Version, start, Math.Min(start + file.SliceLength, file.Length));
+        CacheKey name = range.ToSliceName(file.Generation);
+        long requestedAt = time.GetTimestamp();
+        CacheEntry? found = await slices.OpenValueOrFileAsync(name, Loads, offset, Ended);
+
+        // Concurrent slices may lose an update, which only changes the number of slices ahead.
+        TimeSpan latency = time.GetElapsedTime(requestedAt);
+        _latency = latency > _latency * LatencyDecay ? latency : _latency * LatencyDecay;
+        if (found is not { } slice) return null;
+        return (ValueStream?)slice.Stream ?? new MemoryValueStream(slice.Bytes[(int)(offset - slice.OmittedLength)..]);
+    }
+
+    // A slice that could not be pinned arrives in its loader's array, which a slow client must not keep uncounted.
+    private async Task<ValueStream> HoldAsync(ValueStream slice)
+    {
+        if (slice.Length <= MemoryBudget.MaxUncountedBytes) return slice;
+        _isCurrentReserved = budget.TryReserve(file.SliceLength);
+        if (_isCurrentReserved) return slice;
+
+        await using (slice)
+        {
+            byte[] start = ByteArrays.Allocate(MemoryBudget.MaxUncountedBytes);
+            await slice.FillAsync(start, Ended);
+            return new MemoryValueStream(start);
+        }
+    }
+
+    private void ReleaseCurrent()
+    {
+        if (_isCurrentReserved) budget.Release(file.SliceLength);
+        _isCurrentReserved = false;
+    }
+}

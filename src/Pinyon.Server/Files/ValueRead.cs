@@ -1,0 +1,11 @@
+namespace Pinyon.Server.Files;
+
+/// <summary>A client's read of a value that may be a file.</summary>
+/// <param name="Key">The key to read.</param>
+/// <param name="Range">The bytes that the client needs. No other slices are loaded.</param>
+/// <param name="Load">Whether to load the key, and the slices of its file, if they are missing.</param>
+internal sealed record ValueRead(CacheKey Key, ByteRange Range, bool Load)
+{
+    /// <summary>Returns false if the client's conditions exclude a value's bytes from the response.</summary>
+    public Predicate<CacheEntryStream>? NeedsBytes { get; init; }
+}
