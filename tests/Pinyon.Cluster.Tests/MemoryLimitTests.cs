@@ -67,6 +67,53 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
         });
 
     [Fact]
+    public async Task A_hundred_slow_readers_of_a_file_leave_the_memory_limit_and_hot_keys_intact()
+    {
+        await using FileOrigin origin = await FileOrigin.StartAsync();
+        VerifiedFile file = origin.Files["large"] = new(1L << 30);
+        for (int i = 0; i < 100; i++) origin.Files[$"{i}"] = new(1_000);
+        using var client = new HttpClient { Timeout = Timeout.InfiniteTimeSpan };
+        await RunAsync(128, 3, ["--groups", $"files={origin.Address}/{{key}};ttl=1h"], async cluster =>
+        {
+            await cluster.SettledAsync();
+            await ReadHotKeysAsync(cluster);
+            Task slow = Task.WhenAll(Enumerable.Range(0, 100).Select(i => ReadAsync(cluster, i, 3 << 19, pause: 200)));
+            await ReadAsync(cluster, reader: 100, length: 20 << 20, pause: 0);
+            while (!slow.IsCompleted) await ReadHotKeysAsync(cluster);
+            await slow;
+        });
+
+        output.WriteLine($"{origin.SliceStarts.Length} loads of {origin.SliceStarts.Distinct().Count()} slices");
+        origin.Requests.Count(range => range is null).ShouldBe(101);
+
+        static async Task ReadHotKeysAsync(LocalCluster cluster)
+        {
+            for (int i = 0; i < 100; i++)
+            {
+                (await cluster.GetAsync(cluster.Nodes[i % 3], $"v1/groups/files/keys/{i}")).EnsureSuccessStatusCode();
+            }
+        }
+
+        async Task ReadAsync(LocalCluster cluster, int reader, int length, int pause)
+        {
+            long start = reader * (9L << 20);
+            var url = new Uri(cluster.Nodes[reader % 3].Http, "v1/groups/files/keys/large");
+            using var request = new HttpRequestMessage(HttpMethod.Get, url) { Headers = { Range = new(start, null) } };
+            using HttpResponseMessage response =
+                await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Token);
+            await using Stream body = await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Token);
+            long begin = TimeProvider.System.GetTimestamp();
+            for (long position = start; position < start + length; position += 16 << 10)
+            {
+                (await file.VerifyAsync(body, position, maxBytes: 16 << 10)).ShouldBe(position + (16 << 10));
+                await Task.Delay(TimeSpan.FromMilliseconds(pause), TimeProvider.System, Token);
+            }
+
+            if (pause == 0) output.WriteLine($"The fast reader took {TimeProvider.System.GetElapsedTime(begin)}");
+        }
+    }
+
+    [Fact]
     public async Task Large_loads_for_many_clients_succeed_within_the_memory_limit()
     {
         DirectoryInfo origin = Directory.CreateTempSubdirectory("pinyon-origin-");

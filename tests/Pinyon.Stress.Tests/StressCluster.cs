@@ -92,32 +92,34 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
         _relay.Heal(port);
     }
 
+    /// <summary>Describes the pins, reservations and loads that a node still holds.</summary>
+    public static IEnumerable<string> FindLeaks(PinyonNode node)
+    {
+        foreach (LocalGroup group in node.LocalGroups.All)
+        {
+            long held = 0;
+            group.AtomicExecutor.Runner.Store.InspectShards(shard => held += shard.Held.ImmovableBytes);
+            if (held != 0) yield return $"{node.Self.Name} has pinned {held} bytes of {group.Name}";
+            if (group.Loader is { HasCallers: true }) yield return $"{node.Self.Name} loads for {group.Name}";
+        }
+
+        // The records of copies belong to no call, and stay for as long as an L1 cache keeps its objects.
+        MessageBudgets messages = node.Budgets;
+        MemoryBudget[] budgets =
+        [
+            messages.UrgentRequests, messages.RequestsReceived, messages.RepliesSent, messages.RepliesReceived,
+            messages.Reassembly, .. GetParts(node.Api.RequestMemory).Except([node.TrackingMemory]),
+        ];
+        foreach ((int index, MemoryBudget budget) in budgets.Index().Where(each => each.Item.UsedBytes != 0))
+        {
+            yield return $"{node.Self.Name} has reserved {budget.UsedBytes} bytes of budget {index}";
+        }
+    }
+
     /// <summary>Describes the pins, reservations and calls that the nodes still hold.</summary>
     public IEnumerable<string> FindLeaks()
     {
-        foreach (PinyonNode node in Nodes)
-        {
-            foreach (LocalGroup group in node.LocalGroups.All)
-            {
-                long held = 0;
-                group.AtomicExecutor.Runner.Store.InspectShards(shard => held += shard.Held.ImmovableBytes);
-                if (held != 0) yield return $"{node.Self.Name} has pinned {held} bytes of {group.Name}";
-                if (group.Loader is { HasCallers: true }) yield return $"{node.Self.Name} loads for {group.Name}";
-            }
-
-            // The records of copies belong to no call, and stay for as long as an L1 cache keeps its objects.
-            MessageBudgets messages = node.Budgets;
-            MemoryBudget[] budgets =
-            [
-                messages.UrgentRequests, messages.RequestsReceived, messages.RepliesSent, messages.RepliesReceived,
-                messages.Reassembly, .. GetParts(node.Api.RequestMemory).Except([node.TrackingMemory]),
-            ];
-            foreach ((int index, MemoryBudget budget) in budgets.Index().Where(each => each.Item.UsedBytes != 0))
-            {
-                yield return $"{node.Self.Name} has reserved {budget.UsedBytes} bytes of budget {index}";
-            }
-        }
-
+        foreach (string leak in Nodes.SelectMany(FindLeaks)) yield return leak;
         int calls = _servers.Sum(server => server.Services.GetRequiredService<GrpcFrontEnd>().CallCount);
         if (calls != 0) yield return $"{calls} gRPC calls hold a permit";
     }

@@ -98,6 +98,35 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
         await upgrade.CheckColdKeysAsync(_servers[1..]);
     }
 
+    [Fact]
+    public async Task A_rollback_with_slices_in_the_cache_serves_whole_files_or_errors_and_dumps_none()
+    {
+        await using FileOrigin origin = await FileOrigin.StartAsync();
+        for (ushort i = 0; i < 9; i++) origin.Files[$"{i}"] = new VerifiedFile((17 << 20) + i, Version: i);
+        foreach (Server server in _servers) server.Groups += $",files={origin.Address}/{{key}};ttl=1h;replicas=1";
+        await Task.WhenAll(_servers.Select(server => server.StartAsync(Build.WorkingTree)));
+        await Task.WhenAll(_servers.Select(server => server.SeesAsync(3)));
+        await _cluster.SettledAsync();
+        (await CountServedFilesAsync(origin)).ShouldBe(27);
+
+        List<int> served = [];
+        foreach (Build build in (Build[])[_previous.Build, Build.WorkingTree])
+        {
+            foreach (Server server in _servers)
+            {
+                await server.StopAsync();
+                await server.StartAsync(build);
+                await server.SeesAsync(3);
+                await _cluster.SettledAsync();
+                served.Add(await CountServedFilesAsync(origin));
+            }
+        }
+
+        // A file needs the working tree at the asked node and at its key's owner.
+        (served[2], served[5]).ShouldBe((0, 27));
+        served[0].ShouldBeInRange(1, 18);
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (Server server in _servers) server.Dispose();
@@ -145,6 +174,34 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
         reply.Text.ShouldBe($"{version}");
         reply.Headers["Content-Type"].ShouldBe("a/b");
         int.Parse(reply.Headers["Pinyon-TTL-Ms"]).ShouldBeInRange(1, 3_600_000);
+    }
+
+    private async Task<int> CountServedFilesAsync(FileOrigin origin)
+    {
+        const string Files = "/v1/groups/files";
+        int served = 0;
+        foreach (Server server in _servers)
+        {
+            foreach ((string key, VerifiedFile file) in origin.Files)
+            {
+                RestReply reply = await server.Rest.SendAsync($"GET {Files}/keys/{key}");
+                reply.Status.ShouldBeOneOf([200, 409, 502], $"{server}");
+                if (reply.Status == 200) reply.Body.AsSpan().SequenceEqual(file.ReadAll()).ShouldBeTrue($"{server}");
+                served += reply.Status == 200 ? 1 : 0;
+                (await server.Rest.SendAsync($"GET {Files}/keys/{key}?collections=true")).Status.ShouldBeOneOf(404, 409);
+                (await server.Rest.SendAsync($"GET {Files}/explain/{key}")).ShouldHaveStatus(200);
+            }
+
+            for (string? cursor = ""; cursor is not null;)
+            {
+                string query = cursor is "" ? "" : $"&cursor={cursor}";
+                RestReply page = await server.Rest.SendAsync($"GET {Files}/entries?collections=true{query}");
+                page.ShouldHaveStatus(200).Json.GetProperty("entries").GetArrayLength().ShouldBe(0);
+                cursor = page.Headers.GetValueOrDefault("Pinyon-Next-Cursor");
+            }
+        }
+
+        return served;
     }
 
     /// <summary>A server with the settings of docs/operate/cluster.md, and its clients.</summary>

@@ -54,6 +54,33 @@ public sealed class SlowLoadTests
         origin.Requests.ShouldBe(1);
     });
 
+    [Theory]
+    [InlineData(9_000, "nut", 90_000)]
+    [InlineData(11_000, "TimedOut", 10_000)]
+    public void The_timeout_of_a_loader_that_reports_progress_counts_silence(int pause, string text, int duration)
+    {
+        VirtualOrigin running = null!;
+        VirtualOrigin.Run(nodes: 3, group => (group.OriginName, group.Loader) = ("web", TrickleAsync), async origin =>
+        {
+            running = origin;
+
+            Reply[] replies = await Task.WhenAll(Enumerable.Range(0, 3).Select(node => origin.GetAsync("pine", node)));
+
+            replies.ShouldAllBe(reply => reply.Text == text && Math.Abs(reply.Milliseconds - duration) < 100);
+        });
+
+        async ValueTask<LoadResult> TrickleAsync(CacheKey key, LoadContext context, CancellationToken token)
+        {
+            for (int i = 0; i < 10 && !token.IsCancellationRequested; i++)
+            {
+                await running.PassAsync(pause);
+                context.ReportProgress!();
+            }
+
+            return ScriptedLoader.Text("nut");
+        }
+    }
+
     [Fact]
     public void A_slow_origin_is_reported_only_when_its_load_has_failed() => RunWithOrigin(async origin =>
     {

@@ -147,7 +147,7 @@ internal sealed class ReadThroughCluster
             targetMethod!.Name == "get_Version" ? ProtocolVersions.Previous : targetMethod.Invoke(Inner, args);
     }
 
-    private sealed class PreviousReleaseTransport(IPeerTransport inner) : IPeerTransport
+    public sealed class PreviousReleaseTransport(IPeerTransport inner) : IPeerTransport
     {
         public IPeer Connect(Member member, IPeerObserver? observer = null)
         {

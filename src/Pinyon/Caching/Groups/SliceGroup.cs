@@ -25,6 +25,7 @@ internal static class SliceGroup
     {
         Name = GetName(parent.Name),
         Loader = parent.SliceLoader,
+        LoadScheduler = parent.LoadScheduler,
         HasLoaderElsewhere = true,
         OriginName = parent.OriginName,
         ExplicitLoadTimeout = parent.ExplicitLoadTimeout,

@@ -1,0 +1,121 @@
+using Pinyon.Operations;
+using Pinyon.TestKit;
+using Pinyon.Tests.Migration;
+using Pinyon.Tests.NearCaching;
+using Pinyon.Values;
+
+namespace Pinyon.Tests.Loading;
+
+/// <summary>Tests the core's part of sliced files: their descriptions, and the group that stores the slices.</summary>
+public sealed class SliceGroupTests
+{
+    private const string Name = PinyonNodeOptions.DefaultGroup;
+    private const int SliceLength = 100_000;
+
+    private static readonly CacheKey MovingKey = ChangingCluster.KeyOf(("ab", 'a'), ("b", 'b'));
+
+    private int _loads;
+
+    [Fact]
+    public void A_description_is_decoded_as_it_was_encoded_and_other_bytes_are_refused()
+    {
+        var random = new Random(1);
+        for (int i = 0; i < 200; i++)
+        {
+            var head = new byte[random.Next(20)];
+            var file = new FileDescription(20 + random.NextInt64(1L << 50), new((ulong)random.NextInt64(), (ulong)i))
+            {
+                Generation = (ulong)random.NextInt64(),
+                KeyHash = (ulong)random.NextInt64(),
+                SliceLength = random.Next(1, int.MaxValue),
+            };
+            random.NextBytes(head);
+            byte[] encoded = (file with { Head = head }).Encode();
+
+            FileDescription decoded = FileDescription.Decode(encoded).ShouldNotBeNull();
+
+            (decoded with { Head = default }).ShouldBe(file);
+            decoded.Head.ToArray().ShouldBe(head);
+            FileDescription.Decode(encoded.AsMemory(0, random.Next(encoded.Length - head.Length))).ShouldBeNull();
+            FileDescription.Decode(encoded.AsMemory(1)).ShouldBeNull();
+        }
+    }
+
+    [Fact]
+    public void Slices_are_loaded_once_and_survive_a_leave_and_a_long_time() => Run("abc", async cluster =>
+    {
+        await Task.WhenAll("abc".Select(node => ReadSlicesAsync(cluster[node], count: 30)));
+
+        await cluster.ChangeAsync("bc");
+        await cluster.PassAsync(200_000);
+
+        await ReadSlicesAsync(cluster['b'], count: 30);
+        _loads.ShouldBe(30);
+        cluster['b'].Api.Groups.Names.ShouldBe([Name]);
+    });
+
+    [Fact]
+    public void Slices_do_not_raise_the_guarantee_of_their_group() => Run("a", async cluster =>
+    {
+        cluster['a'].Api.Groups.Declare(new GroupOptions { Name = "other" });
+        CacheGroup other = cluster['a'].GetGroup("other");
+        await ReadSlicesAsync(cluster['a'], count: 200);
+        await FillAsync(cluster.On('a'));
+
+        await FillAsync(other);
+
+        LocalGroup slices = cluster['a'].GetLocalGroup($"{Name} (slices)");
+        other.Statistics.UsedBytes.ShouldBeGreaterThan(other.Statistics.BudgetBytes * 3 / 4);
+        slices.Statistics.UsedBytes.ShouldBeInRange(1 << 20, cluster.On('a').Statistics.UsedBytes * 3 / 4);
+
+        static async Task FillAsync(CacheGroup group)
+        {
+            for (int i = 0; i < 4_000; i++) await group.SetAsync($"{i}", new byte[4_000]);
+        }
+    });
+
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 2)]
+    public void A_description_migrates_only_to_a_member_that_knows_its_type(bool isPreviousRelease, int loads) =>
+        Run("", async cluster =>
+        {
+            if (isPreviousRelease) cluster.WrapTransport = inner => new ReadThroughCluster.PreviousReleaseTransport(inner);
+            await cluster.StartUntilReadyAsync('a', "a");
+            cluster.Set("ab");
+            await cluster.StartUntilReadyAsync('b', "ab");
+            await cluster.On('b').Api.OpenValueOrFileAsync(MovingKey, load: true, start: 5, default);
+
+            await cluster.ChangeAsync("b");
+
+            CacheEntry? entry = await cluster.On('b').Api.OpenValueOrFileAsync(MovingKey, load: true, start: 5, default);
+            FileDescription.Decode(entry!.Value.Bytes).ShouldNotBeNull().Length.ShouldBe(1L << 40);
+            _loads.ShouldBe(loads);
+        });
+
+    [Fact]
+    public void A_group_cannot_have_the_name_of_a_slice_group() =>
+        new GroupOptions { Name = "a (slices)" }.Validate().ShouldHaveSingleItem().ShouldContain("reserved");
+
+    private static async Task ReadSlicesAsync(PinyonNode node, int count)
+    {
+        CacheGroup slices = node.Api.Groups.OpenSlices(Name).ShouldNotBeNull();
+        for (int i = 0; i < count; i++) (await slices.GetAsync($"{i}")).ShouldNotBeNull().Length.ShouldBe(SliceLength);
+    }
+
+    private void Run(string nodes, Func<ChangingCluster, Task> test)
+    {
+        GroupOptions group = ChangingCluster.Group();
+        byte[] description = new FileDescription(1L << 40, Version: 1) { SliceLength = SliceLength }.Encode();
+        group.Loader = (_, _, _) => Count(LoadResult.Found(description) with { Type = EntryType.File });
+        group.SliceLoader = (_, _, _) => Count(LoadResult.Found(new byte[SliceLength]));
+        group.LoadScheduler = new ImmediateScheduler();
+        ChangingCluster.Run(nodes, group, test);
+
+        ValueTask<LoadResult> Count(LoadResult result)
+        {
+            _loads++;
+            return new(result);
+        }
+    }
+}
