@@ -19,6 +19,8 @@ import dump
 import environment
 import eviction
 import failover
+import file_tables
+import files
 import group_calls
 import hot
 import http_rows
@@ -51,6 +53,7 @@ from rounds import Plan, progress
 SECTIONS = {
     "http": (http_speed.measure, ["go", "nginx", "openssl"]),
     "origin": (origin.measure, ["go", "nginx"]),
+    "files": (files.measure, ["go", "nginx"]),
     "hot": (hot.measure, ["go"]),
     "shop": (shop.measure, ["redis-server"]),
     "application": (application.measure, ["redis-server"]),
@@ -78,7 +81,8 @@ SECTIONS = {
     "scale": (scale.measure, ["etcd", "redis-server"]),
 }
 NATIVE_SECTIONS = {"clients", "instructions", "join", "memory", "proxy", "scale", "scripts", "workloads"}
-HTTP_SECTIONS = {"http", "origin", "hot"}  # These measure the native server, or the program that --server names.
+# These measure the native server, or the program that --server names.
+HTTP_SECTIONS = {"http", "origin", "files", "hot"}
 
 
 def existing_file(text):
@@ -125,16 +129,19 @@ def parse_arguments():
     parser.add_argument("--publish", nargs="*", type=existing_file, metavar="RESULT",
                         help="measure nothing, and write these saved results to the pages, such as "
                              "artifacts/bench/results/http.json; without any, only derive the pages again")
-    group = parser.add_argument_group("the sections http, origin and hot (these options leave the pages unchanged)")
+    group = parser.add_argument_group("the sections http, origin, files and hot (these options change no page)")
     group.add_argument("--server", type=existing_file, metavar="PROGRAM",
                        help="measure this native pinyon-server or pinyon-server.dll instead of building one")
+    group.add_argument("--cli", type=existing_file, metavar="PROGRAM",
+                       help="in files, time this pinyon command or Pinyon.Cli.dll instead of artifacts/native/pinyon")
     group.add_argument("--baseline-server", type=existing_file, metavar="PROGRAM",
                        help="measure this server too, and add pipelined Redis commands to the http section")
     group.add_argument("--rivals", type=rival_names, metavar="NAME,...",
                        help=f"compare only with these of {', '.join(http_servers.RIVALS)}, or with 'none'")
     group.add_argument("--seconds", type=positive_seconds, metavar="SECONDS",
                        help=f"a server's time in each round (default: {http_speed.TURN_SECONDS} in http, "
-                            f"{hot.TURN_SECONDS} in hot, and {origin.SMALL_TURN_SECONDS} for origin's small values)")
+                            f"{hot.TURN_SECONDS} in hot, {files.TURN_SECONDS} for warm files, and "
+                            f"{origin.SMALL_TURN_SECONDS} for origin's small values)")
     arguments = parser.parse_args()
 
     for name in set(arguments.sections) - set(SECTIONS):
@@ -146,12 +153,13 @@ def parse_arguments():
     for name in arguments.rows:
         if not (http_rows.select([name]) if arguments.sections == ["http"] else name in application.ROWS):
             parser.error(f"unknown row '{name}'")
-    http_options = (arguments.server, arguments.baseline_server, arguments.rivals, arguments.seconds)
+    http_options = (arguments.server, arguments.cli, arguments.baseline_server, arguments.rivals, arguments.seconds)
     arguments.has_http_options = any(option is not None for option in http_options)
     if arguments.publish is not None and (arguments.sections or arguments.quick or arguments.baseline):
         parser.error("--publish measures nothing, so it takes no sections, --quick or --baseline")
     if arguments.has_http_options and not set(arguments.sections or SECTIONS) <= HTTP_SECTIONS:
-        parser.error("--server, --baseline-server, --rivals and --seconds apply only to http, origin and hot")
+        parser.error("--server, --cli, --baseline-server, --rivals and --seconds apply only to http, origin, files "
+                     "and hot")
     if arguments.baseline and arguments.sections:
         parser.error("--baseline cannot be combined with sections")
     try:
@@ -195,7 +203,9 @@ def measure(names, plan, results_directory, root, build):
         build_pinyon(names, plan)
     if {"peers", "groups"} & set(names):
         builds.build_go(builds.GROUPCACHE)
-    if HTTP_SECTIONS & set(names):
+    if "files" in names:
+        builds.build_go(builds.FILES)
+    if (HTTP_SECTIONS - {"files"}) & set(names):
         builds.build_go(builds.LOAD)
         builds.build_go(builds.GO_SERVER)
 
@@ -209,7 +219,9 @@ def measure(names, plan, results_directory, root, build):
             file.write_text(json.dumps(result, indent=1))
             progress(f"  Saved {file.relative_to(ROOT)}")
             result = json.loads(file.read_text())  # The renderers expect JSON types.
-            if name in HTTP_SECTIONS:
+            if name == "files":
+                print(file_tables.report(result["data"]), flush=True)
+            elif name in HTTP_SECTIONS:
                 print(http_tables.report(name, result["data"]), flush=True)
                 if result["data"].get("failed"):
                     raise RuntimeError(f"These rows failed: {','.join(result['data']['failed'])}")
@@ -228,7 +240,7 @@ def main():
     _, max_open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_open_files, max_open_files))
     plan = Plan(arguments.quick, arguments.traces.resolve(), arguments.resp_servers, arguments.short, arguments.rows,
-                arguments.server, arguments.baseline_server, arguments.rivals, arguments.seconds)
+                arguments.server, arguments.baseline_server, arguments.rivals, arguments.seconds, arguments.cli)
     output = ARTIFACTS / "quick" if arguments.quick else ARTIFACTS
 
     if arguments.publish is not None:

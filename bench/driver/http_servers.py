@@ -33,10 +33,14 @@ http {{
         listen 127.0.0.1:{port} {tls};
         location / {{
             proxy_pass http://origin; proxy_http_version 1.1; proxy_set_header Connection "";
-            proxy_cache cache; proxy_cache_lock on;
+            proxy_cache cache; proxy_cache_lock on; {slices}
         }}
     }}
 }}
+"""
+NGINX_SLICES = """
+slice 1m; proxy_set_header Range $slice_range; proxy_cache_key $uri$slice_range; proxy_cache_valid 200 206 1h;
+proxy_buffer_size 16k; proxy_buffers 64 16k;
 """
 
 
@@ -118,7 +122,7 @@ def start_go(processes: Processes, setup: Setup, origin: int | None = None) -> T
     return Target(nodes, ports, grpc_ports, certificate)
 
 
-def start_nginx(processes: Processes, setup: Setup, origin: int) -> Target:
+def start_nginx(processes: Processes, setup: Setup, origin: int, has_slices: bool = False) -> Target:
     """Starts proxy caches, which do not know each other."""
     certificate, tls = None, ""
     if setup.has_tls:
@@ -128,7 +132,8 @@ def start_nginx(processes: Processes, setup: Setup, origin: int) -> Target:
     nodes = []
     for port in ports:
         directory = Path(tempfile.mkdtemp(dir=processes.directory.name))
-        (directory / "nginx.conf").write_text(NGINX_CONFIGURATION.format(origin=origin, port=port, tls=tls))
+        (directory / "nginx.conf").write_text(
+            NGINX_CONFIGURATION.format(origin=origin, port=port, tls=tls, slices=NGINX_SLICES if has_slices else ""))
         nodes.append(processes.start("nginx", "-e", "stderr", "-p", directory, "-c", "nginx.conf"))
         wait_for_port(nodes[-1], port)
     return Target(nodes, ports, certificate=certificate)

@@ -12,6 +12,8 @@ import contention
 import dependencies
 import dump
 import failover
+import file_tables
+import files
 import group_calls
 import http_rows
 import http_speed
@@ -350,6 +352,34 @@ def render_origin(page: Page, data: dict[str, Any]) -> None:
             Next, three warm nodes answer the same reads of {http_rows.format_size(http_rows.SMALL)} for several
             seconds, so that copies are renewed. Go is groupcache with its hot cache, whose copies never expire.""")
         page.blocks.append(http_tables.small_reads_table(data))
+
+
+def render_files(page: Page, data: dict[str, Any]) -> None:
+    page.prose(f"""
+        [The benchmark page]({MANUAL_PAGE}#large-files) describes the test. The store supports ranges, has strong ETags,
+        and counts the bytes that it writes to its connections, also after a reader has left. Pinyon has 1 GB of memory
+        on each node. The nginx processes do not know each other. They have `proxy_cache_lock` on, keep their
+        connections to the store open, and send their files from the page cache with `sendfile`.
+
+        Each cold round has a new file. The first byte is that of the body, and its reader then leaves. The
+        {files.SHARING_READERS} readers start together, and are divided among the nodes. Cold downloads have three
+        rounds, which nginx runs at the same time, because it mostly waits for the store. Pinyon owes its cold rate to
+        loading several slices at once, so it gains nothing from a store that limits the sum of its connections.
+
+        For the warm rows, a store without limits fills the caches, and {files.WARM_READERS} readers then repeat the
+        download. The CPU time is that of all nodes. Each nginx has its own copy of the file, whereas Pinyon's slices
+        are divided among the nodes, which can also keep them in their near caches.""")
+    page.blocks.append(file_tables.comparison_table(data))
+    page.prose("""
+        The next table compares the medians with the project's aims. The values of 1 MB have as many bytes in all as the
+        file, and the same readers get them from the same nodes, with one request for each value.""")
+    page.blocks.append(file_tables.aims_table(data))
+    page.prose(f"""
+        A second download repeats the cold one through the same node. Its rate can be limited by the reader, which
+        verifies the bytes on one core. The time of {files.CLI} includes the start of its process.""")
+    page.blocks.append(file_tables.clients_table(data))
+    if files.CLI not in data["clients"]:
+        page.prose(f"**{files.CLI} was not measured.**")
 
 
 def render_hot(page: Page, data: dict[str, Any]) -> None:
@@ -824,6 +854,7 @@ def render_scale(page, data):
 SECTIONS = {
     "http": ("HTTP and gRPC", render_http),
     "origin": ("A cache before an origin", render_origin),
+    "files": ("Large files", render_files),
     "hot": ("A hot key", render_hot),
     "peers": ("Peer gets and groupcache", render_peers),
     "groups": ("The calls of a group", render_groups),

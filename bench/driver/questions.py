@@ -8,6 +8,8 @@ from collections.abc import Iterable
 
 import application
 import failover
+import file_tables
+import files
 import load
 import origin
 import resp
@@ -29,6 +31,10 @@ HTTP_ROWS = ("get-100b", "get-100kb", "get-1mb", "put-100b", "put-1mb", "batch-g
              "grpc-set-100kb", "tls-put-100kb", "three-get", "three-put-100b", "three-put-1mb",
              "three-unreplicated-put-100b", "three-unreplicated-put-1mb")
 HTTP_COLUMNS = (PINYON, "Go", "nginx", "Result")
+
+# The small file is the harder case for a cold cache, because the costs of starting a download weigh more.
+FILE_ROWS = (file_tables.FIRST_BYTE, file_tables.cold_label(files.SMALL), file_tables.shared_label(files.SMALL),
+             file_tables.warm_label(files.NODES, files.LARGE), file_tables.warm_label(1, files.LARGE))
 
 # A selection maps a description to a row: its section, the first header cell of its table, and its label.
 Selection = dict[str, tuple[str, str, str]]
@@ -150,6 +156,15 @@ def ask_about_origins(page: Questions) -> None:
     page.prose("""
         The three nginx processes do not know each other, so each loads the keys that it is asked for. A load balancer
         that routes by key would avoid that, at the cost of another hop.""")
+    page.heading("Large files", level=3)
+    page.prose(f"""
+        Three nodes, or three nginx with 1 MB slices, cache a store that answers after {files.DELAY_MS} ms and gives
+        each connection {format_size(files.BYTES_PER_SECOND)}/s. Readers verify every byte.""")
+    rows = [[label, *(cells[cache].partition(" (")[0] for cache in file_tables.CACHES)]
+            for label in FILE_ROWS for cells in page.find("files", file_tables.TITLE, label)]
+    if rows:
+        page.table([file_tables.TITLE, *file_tables.CACHES], rows)
+    page.caption("files")
 
 
 def ask_about_groups(page: Questions) -> None:
@@ -242,8 +257,8 @@ def describe_method(page: Questions, machines: dict[str, str]) -> None:
 
         Unless the text says otherwise, servers have their default settings, and no TLS, persistence or replica.
         Callers choose uniformly from {KEY_COUNT:,} keys of {len(KEY_FORMAT % 0)} bytes with values of {len(VALUE)}
-        bytes, and wait for each response. The sections `http`, `origin`, `hot`, `scripts` and `memory` run the native
-        server. In the others, Pinyon is JIT-compiled.
+        bytes, and wait for each response. The sections `http`, `origin`, `files`, `hot`, `scripts` and `memory` run
+        the native server. In the others, Pinyon is JIT-compiled.
 
         After a warm-up, the caches take turns for five rounds, or for three if each round needs new processes. A figure
         is the median of the rounds, and parentheses give the lowest and the highest round. A **win** or a **loss**

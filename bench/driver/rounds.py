@@ -23,6 +23,7 @@ class Plan:
     baseline_server: Path | None = None
     rivals: tuple | None = None  # None means all.
     turn_seconds: float | None = None
+    cli: Path | None = None
 
     @property
     def rounds(self):

@@ -7,6 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import files
 import hot
 import http_rows
 import http_tables
@@ -51,6 +52,16 @@ def http_data(pinyon_seconds, names=http_rows.ROWS):
     return {"programs": PROGRAMS, "seconds": 0.25, "rows": rows, "failed": []}
 
 
+def files_data(pinyon_figure):
+    """Returns a result without the pinyon command. Every figure of the other subjects is 2."""
+    figures = {"Pinyon": pinyon_figure, "Baseline": 9, "nginx": 2, files.STORE: 2, files.VALUES: 2}
+    rounds = {name: [dict.fromkeys(("first_byte", "origin", "rate", "second_rate", "cpu"), figure)] * 5
+              for name, figure in figures.items()}
+    sizes = {str(size): rounds for size in files.SIZES}
+    return {"programs": PROGRAMS, "is_cli_native": True, "first_byte": rounds, "cold": sizes, "shared": sizes,
+            "clients": {files.GRPC: rounds["Pinyon"]}, "warm": {"1": sizes, "3": sizes}}
+
+
 def sample_data(name, pinyon_seconds):
     """Returns five rounds for one of several sections. The other caches take two seconds."""
     if name == "http":
@@ -63,6 +74,8 @@ def sample_data(name, pinyon_seconds):
         runs = {origin.COLD: rounds, origin.WARM: rounds}
         small = http_rounds({"Pinyon": pinyon_seconds, "Baseline": 9, "Go": 2})
         return {"programs": PROGRAMS, "requests": 10, "distinct": 7, "nodes": {"3": runs}, "small": small}
+    if name == "files":
+        return files_data(pinyon_seconds)
     if name == "shop":
         return shop_data({shop.PINYON: pinyon_seconds})
     if name == "memory":
@@ -188,6 +201,20 @@ class PublishTests(unittest.TestCase):
         self.assertIn("| Three warm nodes, CPU | nginx | 1.25 | 4.50 | 1.40 met |", report)
         self.assertIn("| Three cold nodes, origin requests | nginx | 1.00 | 1.00 | 0.50 MISSED |", report)
 
+    def test_the_files_section_judges_each_aim_in_its_own_direction(self):
+        self.write("files", OLD, pinyon_seconds=5)
+
+        self.assertEqual(self.read_rows("First byte")[1],
+                         "| First byte, 503 MB | The store itself: 2.00 s | 2.500× | at most 3× | met |")
+        self.assertEqual(self.read_rows("Cold download, 16.4 MB"), [
+            "| Cold download, 16.4 MB | 5.00 MB/s | 2.00 MB/s | 2.50 | win |",
+            "| Cold download, 16.4 MB | nginx | 2.500× | at least 3× | **missed** |"])
+        self.assertIn("| 2.500× | at most 1.1× | **missed** |", self.read_rows("CPU per MB, warm, one node")[-1])
+        self.assertIn("**`pinyon get` was not measured.**", self.read())
+        self.assertNotIn("Baseline", self.read())
+        for label in questions.FILE_ROWS:
+            self.assertEqual(len(self.read_rows(f"{label} |", MANUAL_PAGE)), 1, label)
+
     def test_saved_runs_of_the_http_section_are_combined_and_missing_rows_are_named(self):
         later = http_data(3, ["get-1mb"]) | {"programs": {"Pinyon": "0.3.0+dddd (native)"}, "failed": ["miss"]}
         earlier = http_data(1, ["get-100b", "get-1mb", "miss"])
@@ -247,7 +274,7 @@ class PublishTests(unittest.TestCase):
 
     def test_every_link_between_the_two_pages_leads_to_a_heading(self):
         self.copy_committed_pages()
-        for name in ("http", "origin", "hot"):
+        for name in ("http", "origin", "files", "hot"):
             self.write(name, NEW)
 
         for source, target in ((MANUAL_PAGE, RESULTS), (RESULTS, MANUAL_PAGE)):
