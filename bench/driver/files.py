@@ -66,13 +66,16 @@ def measure_first_bytes(plan: Plan, caches: list[str]) -> Rounds:
         store = Store(processes, DELAY_MS, BYTES_PER_SECOND)
         targets = {cache: start_cache(processes, plan, cache, Setup(NODES), store) for cache in caches}
         targets[STORE] = store.target
-        samples: Rounds = {name: [] for name in targets}
+        times: dict[str, dict[str, float]] = {name: {} for name in targets}
         for number in range(plan.rounds):
             for index, (name, target) in enumerate(targets.items()):
                 file = name_file(HUGE, f"{index}-{number}")
-                sample = read(target, [file], [number], abandon=True)
-                samples[name].append({"first_byte": sample["first_byte"], "origin": store.count_sent_bytes(file)})
-        return samples
+                times[name][file] = read(target, [file], [number], abandon=True)["first_byte"]
+                store.count_sent_bytes(file)  # Waits for the loads, which would delay the next reader.
+
+        # The bytes are counted last, so that a load that starts late counts too.
+        return {name: [{"first_byte": seconds, "origin": store.count_sent_bytes(file)} for file, seconds in own.items()]
+                for name, own in times.items()}
 
 
 def measure_cold(plan: Plan, cache: str, sizes: tuple[int, ...], readers: int,
