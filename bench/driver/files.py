@@ -67,10 +67,12 @@ def measure_first_bytes(plan: Plan, caches: list[str]) -> Rounds:
         targets = {cache: start_cache(processes, plan, cache, Setup(NODES), store) for cache in caches}
         targets[STORE] = store.target
         times: dict[str, dict[str, float]] = {name: {} for name in targets}
-        for number in range(plan.rounds):
+        for number in range(-NODES, plan.rounds):  # The negative rounds warm up each node.
             for index, (name, target) in enumerate(targets.items()):
                 file = name_file(HUGE, f"{index}-{number}")
-                times[name][file] = read(target, [file], [number], abandon=True)["first_byte"]
+                sample = read(target, [file], [number], abandon=True)
+                if number >= 0:
+                    times[name][file] = sample["first_byte"]
                 store.count_sent_bytes(file)  # Waits for the loads, which would delay the next reader.
 
         # The bytes are counted last, so that a load that starts late counts too.

@@ -361,10 +361,11 @@ def render_files(page: Page, data: dict[str, Any]) -> None:
         on each node. The nginx processes do not know each other. They have `proxy_cache_lock` on, keep their
         connections to the store open, and send their files from the page cache with `sendfile`.
 
-        Each cold round has a new file. The first byte is that of the body, and its reader then leaves. The
-        {files.SHARING_READERS} readers start together, and are divided among the nodes. Cold downloads have three
-        rounds, which nginx runs at the same time, because it mostly waits for the store. Pinyon owes its cold rate to
-        loading several slices at once, so it gains nothing from a store that limits the sum of its connections.
+        Each cold round has a new file. The first byte is that of the body, and its reader then leaves. Each node has
+        answered one such request before. The other cold rows start with new processes and have three rounds, which
+        nginx runs at the same time, because it mostly waits for the store. The {files.SHARING_READERS} readers start
+        together, and are divided among the nodes. Pinyon loads several slices at once, which would not help with a
+        store that limits the sum of its connections.
 
         For the warm rows, a store without limits fills the caches, and {files.WARM_READERS} readers then repeat the
         download. The CPU time is that of all nodes. Each nginx has its own copy of the file, whereas Pinyon's slices
