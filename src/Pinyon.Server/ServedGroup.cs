@@ -70,8 +70,8 @@ internal sealed class ServedGroup(CacheGroup group, FileOpener files, Cancellati
         group.Api.OpenIntoAsync(key, load: true, acceptsFile: true, buffer, token);
 
     /// <inheritdoc cref="FileOpener.OpenAsync"/>
-    public ValueTask<CacheEntryStream?> OpenFileAsync(CacheKey key, CacheEntry description, CancellationToken token) =>
-        files.OpenAsync(group, new ValueRead(key, ByteRange.All, Load: true), description, token);
+    public ValueTask<CacheEntryStream?> OpenFileAsync(ValueRead read, CacheEntry found, CancellationToken token) =>
+        files.OpenAsync(group, read, found, token);
 
     /// <summary>Opens a value or a file for reading from the start of a range.</summary>
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>

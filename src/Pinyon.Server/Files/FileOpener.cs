@@ -113,13 +113,7 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         {
             End = end,
             Head = usesHead ? file.Head : default,
-            Slices = slices is null
-                ? null
-                : new SliceReader(slices.Api, read.Key, file, end, _readAhead, time)
-                {
-                    Loads = read.Load,
-                    Ended = ended.Token,
-                },
+            Slices = slices is null ? null : new SliceReader(slices.Api, read, file, _readAhead, time, ended.Token),
             OnSliceMissing = ForgetVersionAsync,
         };
 

@@ -5,14 +5,18 @@ namespace Pinyon.Server.Files;
 
 /// <summary>Reads the slices of one download in order, and the next ones ahead of the client.</summary>
 /// <param name="slices">The group of the slices.</param>
-/// <param name="key">The key of the file.</param>
+/// <param name="read">The client's read.</param>
 /// <param name="file">The description of the file.</param>
-/// <param name="end">The position after the last byte that the client needs.</param>
 /// <param name="budget">The node's memory for the slices that all downloads hold.</param>
 /// <param name="time">The clock by which the pace of the client is measured.</param>
+/// <param name="ended">Is cancelled before this reader is disposed.</param>
 internal sealed class SliceReader(
-    GroupApi slices, CacheKey key, FileDescription file, long end, MemoryBudget budget, TimeProvider time)
-    : IAsyncDisposable
+    GroupApi slices,
+    ValueRead read,
+    FileDescription file,
+    MemoryBudget budget,
+    TimeProvider time,
+    CancellationToken ended) : IAsyncDisposable
 {
     // A slice that is read ahead is copied into the heap. If it were only loaded, it could be evicted before its turn,
     // and an open stream would occupy a pin or its connection's credit. While the budget has no memory, nothing is read
@@ -36,12 +40,6 @@ internal sealed class SliceReader(
     private bool _isCurrentReserved;
     private long? _returnedAt;
     private TimeSpan _latency;
-
-    /// <summary>Whether a missing slice is loaded.</summary>
-    public required bool Loads { private get; init; }
-
-    /// <summary>Is cancelled before this reader is disposed.</summary>
-    public required CancellationToken Ended { private get; init; }
 
     /// <summary>
     /// Returns the bytes from a position up to at most the end of its slice. The caller must have disposed the previous
@@ -84,6 +82,8 @@ internal sealed class SliceReader(
 
     private void ReadAhead(int count)
     {
+        if (read.InputEnded.IsCancellationRequested) return;
+        long end = read.Range.Locate(file.Length).End;
         for (long next = _index + 1 + _ahead.Count; next <= _index + count && next * file.SliceLength < end; next++)
         {
             if (!budget.TryReserve(file.SliceLength)) return;
@@ -96,7 +96,7 @@ internal sealed class SliceReader(
         try
         {
             ValueStream? slice = await OpenSliceAsync(index, offset: 0);
-            return slice is null or MemoryValueStream ? slice : await MemoryValueStream.CopyAsync(slice, Ended);
+            return slice is null or MemoryValueStream ? slice : await MemoryValueStream.CopyAsync(slice, ended);
         }
         catch (Exception)
         {
@@ -108,10 +108,10 @@ internal sealed class SliceReader(
     private async Task<ValueStream?> OpenSliceAsync(long index, int offset)
     {
         long start = index * file.SliceLength;
-        var range = new FileRange(key, file.Version, start, Math.Min(start + file.SliceLength, file.Length));
+        var range = new FileRange(read.Key, file.Version, start, Math.Min(start + file.SliceLength, file.Length));
         CacheKey name = range.ToSliceName(file.Generation);
         long requestedAt = time.GetTimestamp();
-        CacheEntry? found = await slices.OpenValueOrFileAsync(name, Loads, offset, Ended);
+        CacheEntry? found = await slices.OpenValueOrFileAsync(name, read.Load, offset, ended);
 
         // Concurrent slices may lose an update, which only changes the number of slices ahead.
         TimeSpan latency = time.GetElapsedTime(requestedAt);
@@ -130,7 +130,7 @@ internal sealed class SliceReader(
         await using (slice)
         {
             byte[] start = ByteArrays.Allocate(MemoryBudget.MaxUncountedBytes);
-            await slice.FillAsync(start, Ended);
+            await slice.FillAsync(start, ended);
             return new MemoryValueStream(start);
         }
     }

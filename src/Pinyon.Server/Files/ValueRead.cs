@@ -8,4 +8,10 @@ internal sealed record ValueRead(CacheKey Key, ByteRange Range, bool Load)
 {
     /// <summary>Returns false if the client's conditions exclude a value's bytes from the response.</summary>
     public Predicate<CacheEntryStream>? NeedsBytes { get; init; }
+
+    /// <summary>
+    /// Is cancelled when the client has closed its side of the connection. It has most likely left then, which only a
+    /// later write would show, so nothing more is read ahead.
+    /// </summary>
+    public CancellationToken InputEnded { get; init; }
 }

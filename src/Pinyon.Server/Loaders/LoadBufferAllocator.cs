@@ -19,7 +19,7 @@ internal static class LoadBufferAllocator
     /// <summary>The heap size above which loads wait. The rest of the heap is left to other requests.</summary>
     private static readonly long MaxHeapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 3 * 2;
 
-    private static readonly OrderedLock AllocationLock = new();
+    private static readonly OrderedLock AllocationLock = new(LockRank.MemoryBudget);
     private static long _collectedAt;
     private static long _refusedAt;
 

@@ -112,14 +112,14 @@ public sealed class SlicedFileTests : IAsyncLifetime
         VerifiedFile huge = _origin.Files["f"] = new((5L << 30) + 7);
         await using FileServer server = await StartAsync(options: "");
 
-        RestReply head = await server.Rest.SendAsync($"HEAD {Key}");
+        RestReply head = await server.Rest.SendAsync($"GET {Key}", null, "Range: bytes=0-0");
         long start = huge.Length - SliceLength;
         RestReply rest =
             await server.Rest.SendAsync($"GET {Key}", null, $"Range: bytes={start}-", $"If-Range: {head.ETag}");
         Entry part = await server.Grpc.DownloadAsync(Download(offset: -(9L << 29), limit: 100));
         RestReply explanation = await server.Rest.SendAsync($"GET {Group}/explain/f");
 
-        head.Headers["Content-Length"].ShouldBe($"{huge.Length}");
+        head.Headers["Content-Range"].ShouldBe($"bytes 0-0/{huge.Length}");
         rest.ShouldHaveStatus(206).Body.ShouldBe(huge.Read(start, SliceLength));
         part.Length.ShouldBe(huge.Length);
         part.Value.ToByteArray().ShouldBe(huge.Read((1L << 29) + 7, 100));

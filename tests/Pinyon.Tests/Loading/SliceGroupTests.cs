@@ -1,4 +1,5 @@
 using Pinyon.Operations;
+using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.NearCaching;
@@ -70,7 +71,7 @@ public sealed class SliceGroupTests
 
         static async Task FillAsync(CacheGroup group)
         {
-            for (int i = 0; i < 4_000; i++) await group.SetAsync($"{i}", new byte[4_000]);
+            for (int i = 0; i < 4_000; i++) await group.SetAsync($"{i}", new CacheValue(new byte[4_000]));
         }
     });
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
 using Pinyon.Server.Http.Transport;
 using Pinyon.Values;
 
@@ -50,7 +51,11 @@ internal sealed class ValueBodyWriter(HttpResponse response, CacheEntry entry, i
             }
 
             _writer.Advance(size);
-            if (_offset < length) await _writer.FlushAsync(cancellationToken);
+            if (_offset == length) break;
+
+            // The request's token is cancelled only later, and further chunks could start loads meanwhile.
+            FlushResult flush = await _writer.FlushAsync(cancellationToken);
+            if (flush.IsCompleted) throw new ConnectionAbortedException();
         }
     }
 

@@ -70,6 +70,9 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         return optionHeaders == 0 && request.Query.IsEmpty && http.Method is "GET";
     }
 
+    private static CancellationToken GetInputEnded(HttpContext context) =>
+        context.Features.Get<ClientInput>()?.Ended ?? default;
+
     private async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
         using var buffer = new ValueBuffer();
@@ -93,7 +96,8 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
 
     private async Task SendFileAsync(HttpContext context, ServedGroup group, CacheKey key, CacheEntry description)
     {
-        await using CacheEntryStream? file = await group.OpenFileAsync(key, description, context.RequestAborted);
+        var read = new ValueRead(key, ByteRange.All, Load: true) { InputEnded = GetInputEnded(context) };
+        await using CacheEntryStream? file = await group.OpenFileAsync(read, description, context.RequestAborted);
         await SendAsync(context, group, file, conditions: default, range: null);
     }
 
@@ -127,6 +131,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         var read = new ValueRead(request.Key, isHead ? ByteRange.None : range?.Bytes ?? ByteRange.All, load)
         {
             NeedsBytes = found => conditions.Hold(found) && range?.AppliesTo(found) is not false,
+            InputEnded = GetInputEnded(context),
         };
         await using CacheEntryStream? value = leaseDuration is { } duration
             ? await OpenOrLeaseAsync(request, read, duration)
@@ -164,11 +169,10 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
     private async ValueTask<GetOrLeaseResult> WaitForValueOrLeaseAsync(
         RestRequest request, TimeSpan duration, bool load)
     {
-        CancellationToken inputEnded = request.Context.Features.Get<ClientInput>()?.Ended ?? default;
         using var abandoned = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(abandoned.Token, request.Aborted);
         await using CancellationTokenRegistration registration =
-            inputEnded.Register(() => abandoned.CancelAfter(HalfCloseTimeout));
+            GetInputEnded(request.Context).Register(() => abandoned.CancelAfter(HalfCloseTimeout));
         try
         {
             return await request.ServedGroup.GetOrLeaseAsync(request.Key, duration, load, linked.Token);
