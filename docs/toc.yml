@@ -66,7 +66,7 @@
   items:
     - name: Load from a web service
       href: server/origins.md
-    - name: Load from files and SQL
+    - name: Load from files, S3 and SQL
       href: server/files-and-sql.md
     - name: HTTP
       href: server/http.md

@@ -10,8 +10,8 @@ usage() {
 Usage: tests/setup.sh [integration | all | release | fuzz]
 
   integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, MySQL, SQLite, nginx,
-               Apache and clients (the default); PostgreSQL 18 and MySQL need
-               micromamba
+               Apache, SeaweedFS and clients (the default); PostgreSQL 18, MySQL
+               and SeaweedFS need micromamba
   all          these, and Chromium, a C compiler, promtool, grpcurl, the Aspire
                CLI, the test suite of Redis and frameworks that use Redis; needs
                micromamba and Node.js 26
@@ -22,8 +22,8 @@ Usage: tests/setup.sh [integration | all | release | fuzz]
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
 programs are unpacked into artifacts/test-tools, where ./test.sh finds them,
-PostgreSQL 18 and MySQL into /opt/pinyon-tests, and the packages of package.json
-into node_modules.
+PostgreSQL 18, MySQL and SeaweedFS into /opt/pinyon-tests, and the packages of
+package.json into node_modules.
 TEXT
 }
 
@@ -128,6 +128,7 @@ install_database() {
 install_databases() {
     install_database postgresql-18 postgresql=18.6
     install_database mysql-9 mysql-server=9.6.0
+    install_database seaweedfs-4 seaweedfs=4.18
 }
 
 # Debian has no Helm and no current Compose.

@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Configuration;
 using Pinyon.Server.Loaders;
+using Pinyon.Server.Loaders.S3;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
@@ -10,16 +11,16 @@ using static Pinyon.AspNetCore.Configuration.ValueParsers;
 namespace Pinyon.Server.Configuration;
 
 /// <summary>
-/// A cache group from the server's configuration, and the origin (a web server, directory or database) from which it
-/// loads missing keys.
+/// A cache group from the server's configuration, and the origin (a web server, bucket, directory or database) from
+/// which it loads missing keys.
 /// </summary>
 /// <remarks>
 /// Error messages never quote a value that may contain a password, because a user may paste one into the wrong option.
 /// </remarks>
 internal sealed class ConfiguredGroup
 {
-    public const string OriginForm =
-        $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
+    public const string OriginForm = "file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb, "
+        + $"{S3OriginReader.ExpectedFormat} or {OriginUrlTemplate.ExpectedFormat}";
 
     public const long DefaultMaxValueBytes = 16 << 20;
 
@@ -44,6 +45,7 @@ internal sealed class ConfiguredGroup
     private KeyTemplate _keys = KeyTemplate.WholeKey;
     private SqlQuery? _query;
     private Secret? _connection;
+    private S3Bucket? _bucket;
 
     /// <summary>
     /// Reads the settings that describe a cache group's origin, such as <c>From</c> and <c>Query</c>, from the group's
@@ -73,7 +75,8 @@ internal sealed class ConfiguredGroup
         CheckKey = reader.TryRead("CheckKey", ParseCheckKey, out string? checkKey) ? checkKey : _keys.SampleKey;
         reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
-        if (isOriginValid) ValidateOrigin();
+        SettingNode[] bucketSettings = [.. S3OriginReader.Keys.Select(reader.Find).OfType<SettingNode>()];
+        if (isOriginValid) ValidateOrigin(bucketSettings);
 
         // Set a placeholder loader, so that validation accepts the options that require a loader. ServerGroups later
         // replaces the placeholder with the real loader.
@@ -165,6 +168,7 @@ internal sealed class ConfiguredGroup
         Headers = Array.ConvertAll(_headers, header => header.Resolve()),
         Authorities = CaFile is null ? null : ReadAuthorities(CaFile.Text),
         Rules = _rules,
+        Bucket = _bucket,
     };
 
     private static X509Certificate2Collection ReadAuthorities(string pem)
@@ -251,12 +255,21 @@ internal sealed class ConfiguredGroup
                 + "own, as in ?w={w}&h={h}, or write %7B and %7D for literal braces");
         }
 
-        // Without a key template, other words in braces are ordinary text, as long as the URL has {key}.
-        Origin = OriginUrlTemplate.TryParse(text, _keys);
+        string template = text;
+        if (text.TrimStart().StartsWith("s3:", StringComparison.OrdinalIgnoreCase))
+        {
+            Parsed<(S3Bucket, string)> s3 = S3OriginReader.Read(text, Reader);
+            if (!s3.IsValid) return Invalid(s3.Errors[0]);
+            (_bucket, template) = s3.Value;
+        }
+
+        // Without a key template, other words in braces are ordinary text, as long as a web server's URL has {key}.
+        Origin = OriginUrlTemplate.TryParse(template, _keys);
+        bool allowsWords = _keys == KeyTemplate.WholeKey && _bucket is null;
         string? unknown = KeyTemplate.Placeholder().Matches(text)
             .Select(placeholder => placeholder.Groups["name"].Value)
             .FirstOrDefault(name => !_keys.Names.Contains(name));
-        if (unknown is not null && (Origin is null || _keys != KeyTemplate.WholeKey))
+        if (unknown is not null && (Origin is null || !allowsWords))
         {
             return Invalid($"has {{{SecretRedactor.Redact(unknown)}}}, but key-template names no such part of the key");
         }
@@ -269,7 +282,7 @@ internal sealed class ConfiguredGroup
     }
 
     /// <summary>Reports the settings that the kind of origin lacks, or does not use. Does not connect to it.</summary>
-    private void ValidateOrigin()
+    private void ValidateOrigin(SettingNode[] bucketSettings)
     {
         bool isUrl = Reader.Find("From")?.Value?.Contains("://", StringComparison.Ordinal) is true;
         bool needsConnection = !isUrl && Database is DatabaseKind.Postgres or DatabaseKind.MySql;
@@ -290,6 +303,15 @@ internal sealed class ConfiguredGroup
         }
 
         RejectUnless(Origin is { UsesTls: true }, nameof(CaFile), "an https:// URL");
+        foreach (SettingNode node in _bucket is null ? bucketSettings : [])
+        {
+            Reader.Reject(node, "needs an s3:// URL as the origin");
+        }
+
+        if (_bucket is not null && _headers.Any(header => header.ConflictsWithSignature))
+        {
+            Reader.Reject(Reader.Find("Headers")!, "cannot have Authorization or Host for an s3:// origin");
+        }
 
         void RejectUnless(bool isUsed, string key, string origin)
         {

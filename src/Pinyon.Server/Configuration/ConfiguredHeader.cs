@@ -32,6 +32,9 @@ internal sealed partial class ConfiguredHeader
     /// <summary>The part of the value that comes from a file or a variable, or null.</summary>
     public Secret? Secret { get; }
 
+    /// <summary>Whether a signature for S3 would replace the header, or would not match it.</summary>
+    public bool ConflictsWithSignature => _name.ToLowerInvariant() is "authorization" or "host";
+
     /// <summary>
     /// Reads a group's setting <c>Headers</c>: an object of names and values, or one or more texts of the form
     /// <c>NAME: VALUE</c>. For each name, the configuration source with the highest priority counts.

@@ -8,14 +8,17 @@ internal static class GroupOptionTable
 {
     public static IReadOnlyList<(string Key, string? Default, string Description)> All { get; } =
     [
-        ("From", null, "The origin of missing keys: `http(s)://HOST/PATH/{key}`, `file:DIRECTORY`, `sqlite:FILE`, "
-            + "`postgres`, `mysql` or `mariadb`. In a URL, `{+key}` keeps the key's slashes."),
+        ("From", null, "The origin of missing keys: `http(s)://HOST/PATH/{key}`, `s3://BUCKET/PREFIX/{+key}`, "
+            + "`file:DIRECTORY`, `sqlite:FILE`, `postgres`, `mysql` or `mariadb`. In a URL, `{+key}` keeps the key's "
+            + "slashes."),
         ("KeyTemplate", null, "Names the parts of a key, as in `{id}/{w}x{h}`, which the origin's URL or query then "
             + "uses instead of `key`. Only a part such as `{+path}` may have slashes. Other keys are not found."),
         ("Headers", null, "The names and values of a web origin's request headers, or one `NAME: VALUE`. A "
             + "value may contain `{file:PATH}`, which is reloaded, or `{env:NAME}`."),
         ("CaFile", null, "A PEM file whose CAs replace the system's for an `https://` origin. It is reloaded when it "
             + "changes."),
+        ("Region", null, "The region of an `s3://` origin."),
+        ("Endpoint", null, "The URL of an `s3://` origin's store."),
         ("OverrideCacheHeaders", "off", "Which caching headers the group's lifetimes override: `on` for lifetimes, "
             + "`private` for that directive too, or `no-store` for all."),
         ("CdnMaxAge", "off", "Whether `max-age` in `CDN-Cache-Control` or `Surrogate-Control` gives the lifetime."),

@@ -96,7 +96,7 @@ internal sealed class HttpLoader : IOriginLoader
 
         // Turn off the HttpClient's own timeout. The cache group's load timeout already cancels a slow request through
         // its cancellation token.
-        _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        _client = new HttpClient(options.AddSigner(handler, time)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
     public string Name => _origin.Server;

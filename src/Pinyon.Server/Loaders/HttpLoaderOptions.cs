@@ -1,5 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using System.Text.RegularExpressions;
+using Pinyon.Server.Loaders.S3;
 
 namespace Pinyon.Server.Loaders;
 
@@ -16,13 +17,20 @@ internal sealed partial record HttpLoaderOptions(OriginUrlTemplate Url, long Max
 
     public ResponseRules Rules { get; init; } = new();
 
-    /// <summary>Whether a header is a credential.</summary>
-    public bool HasCredentials => Headers.Any(header => header.IsCredential);
+    /// <summary>The bucket for which requests are signed, or null if the origin is not in S3.</summary>
+    public S3Bucket? Bucket { get; init; }
+
+    /// <summary>Whether a header is a credential, as the signature of S3 is.</summary>
+    public bool HasCredentials => Bucket is not null || Headers.Any(header => header.IsCredential);
 
     public bool HasCredentialsInUrl => Url.FixedParameterNames.Any(name => CredentialName().IsMatch(name));
 
     /// <summary>Whether the origin may be reached through a proxy, which could read unencrypted credentials.</summary>
     public bool AllowsProxy => Url.UsesTls || !HasCredentials;
+
+    /// <summary>Returns a handler that signs requests if the origin needs it, and then passes them on.</summary>
+    public HttpMessageHandler AddSigner(HttpMessageHandler handler, TimeProvider time) =>
+        Bucket is null ? handler : new S3Signer(Bucket, Url, handler, time);
 
     /// <summary>Matches the names of the headers and query parameters whose literal values are credentials.</summary>
     [GeneratedRegex("auth|cookie|key|password|secret|signature|token", RegexOptions.IgnoreCase, 1000)]

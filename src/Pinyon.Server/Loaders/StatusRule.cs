@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.WebUtilities;
+using Pinyon.Server.Loaders.S3;
 using Pinyon.Server.Rest.Contracts;
 using Pinyon.Values;
 
@@ -10,6 +11,7 @@ internal static class StatusRule
 {
     // The first rule that applies determines the result:
     //
+    //   an error of a whole S3 bucket                an outage
     //   an error that a proxy marks as its own       an outage, because it says nothing about the key
     //   429, or 403 with the headers of a limit      an outage
     //   404, 410, and the group's further statuses   not found
@@ -19,14 +21,17 @@ internal static class StatusRule
 
     private const string ForbiddenAdvice = $" {OriginErrors.NotFoundHint}. Otherwise, check the group's credentials.";
 
+    private const string S3ForbiddenAdvice =
+        $" {OriginErrors.NotFoundHint}. With s3:ListBucket, it gets 404 instead. An object needs s3:GetObject.";
+
     public static LoadResult Classify(HttpResponseMessage response, HttpLoaderOptions options)
     {
         int status = (int)response.StatusCode;
-
-        // Use the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
-        string message = OriginErrors.Describe(status, ReasonPhrases.GetReasonPhrase(status));
+        string message = Describe(status);
+        string forbiddenAdvice = options.Bucket is null ? ForbiddenAdvice : S3ForbiddenAdvice;
         return status switch
         {
+            _ when response is S3Failure failure => failure.Result,
             _ when IsProxyError(response) => Unreachable(
                 $"A proxy responded with {status} instead of the origin. "
                 + "To reach the origin directly, add its host to no_proxy."),
@@ -35,11 +40,14 @@ internal static class StatusRule
             _ when options.Rules.NotFoundStatuses.Contains(status) => LoadResult.NotFound,
             401 when options.HasCredentials => Denied(LoadResult.Failed($"{message} Check the group's credentials.")),
             401 => Denied(LoadResult.Refused(message)),
-            403 => LoadResult.Refused(message + ForbiddenAdvice) with { Fault = OriginFault.Quirk },
+            403 => LoadResult.Refused(message + forbiddenAdvice) with { Fault = OriginFault.Quirk },
             _ when IsRefusal(status) => LoadResult.Refused(message),
             _ => LoadResult.Failed(message),
         };
     }
+
+    // Use the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
+    public static string Describe(int status) => OriginErrors.Describe(status, ReasonPhrases.GetReasonPhrase(status));
 
     /// <summary>Returns whether a status is an answer about the key, and no outage.</summary>
     public static bool IsRefusal(int status) => status is >= 400 and < 500 and not (408 or 429);

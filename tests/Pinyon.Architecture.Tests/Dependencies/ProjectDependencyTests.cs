@@ -23,6 +23,7 @@ public sealed class ProjectDependencyTests
                 "Google.Protobuf", "Grpc.AspNetCore.Server", "Grpc.HealthCheck", "Grpc.Net.Client",
                 "Grpc.Reflection", "Grpc.Tools",
                 "Microsoft.Data.Sqlite.Core", "MySqlConnector", "Npgsql", "SQLitePCLRaw.provider.sqlite3",
+                "AWSSDK.Core", "AWSSDK.SecurityToken",
             ],
             ["Microsoft.AspNetCore.App (web)"]),
         new("Pinyon.Aspire", [], ["Aspire.Hosting", "Nerdbank.MessagePack"], []),

@@ -31,6 +31,14 @@ internal sealed class Host(NetworkNamespace network, int number)
         return network.Run(() => new UdpClient(new IPEndPoint(IPAddress.Loopback, 53)));
     }
 
+    /// <summary>Returns a handler that sends each request to its port on the host's loopback address.</summary>
+    public SocketsHttpHandler CreateHttpHandler() => new()
+    {
+        ConnectCallback = (context, token) => ConnectAsync(context.DnsEndPoint.Port, token),
+        UseCookies = false,
+        UseProxy = false,
+    };
+
     /// <summary>
     /// Connects to a port on the host's loopback address, like a local client. Cut links do not affect the connection.
     /// </summary>

@@ -1,17 +1,19 @@
 using System.Text;
+using Pinyon.TestKit.Hosts;
 
 namespace Pinyon.TestKit.Processes;
 
 /// <summary>Sends requests to a node's REST API, with their paths and headers exactly as the test wrote them.</summary>
 /// <param name="node">The node's HTTP address.</param>
-internal sealed class RestClient(Uri node) : IDisposable
+/// <param name="host">The node's host, or null for this machine's own network.</param>
+internal sealed class RestClient(Uri node, Host? host = null) : IDisposable
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private static readonly UriCreationOptions Verbatim = new() { DangerousDisablePathAndQueryCanonicalization = true };
 
     private readonly HttpClient _client =
-        new(new SocketsHttpHandler { UseProxy = false, UseCookies = false }) { Timeout = Timeout };
+        new(host?.CreateHttpHandler() ?? new() { UseProxy = false, UseCookies = false }) { Timeout = Timeout };
 
     public Uri Node => node;
 
