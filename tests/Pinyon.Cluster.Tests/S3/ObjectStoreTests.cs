@@ -100,6 +100,20 @@ public sealed class ObjectStoreTests(ObjectStoreTests.Fixture fixture) : IClassF
     }
 
     [Fact]
+    public async Task A_line_break_after_a_key_is_ignored()
+    {
+        await _store.StartAsync();
+        string[] variables =
+        [
+            .. _store.Variables,
+            $"AWS_ACCESS_KEY_ID={ObjectStore.AccessKey}\n",
+            $"AWS_SECRET_ACCESS_KEY={ObjectStore.SecretKey}\n",
+        ];
+
+        (await _store.Sandbox.CheckAsync("g=s3://shop/{+key}", variables)).ShouldContain("The origin is reachable");
+    }
+
+    [Fact]
     public async Task The_guides_configuration_loads_an_object()
     {
         await _store.StartAsync();

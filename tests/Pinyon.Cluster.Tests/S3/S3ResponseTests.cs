@@ -8,6 +8,8 @@ namespace Pinyon.Cluster.Tests.S3;
 [Trait("Program", "native")]
 public sealed class S3ResponseTests : IDisposable
 {
+    private const string OtherRegion = "x-amz-bucket-region: eu-west-3";
+
     private static readonly string[] Keys =
         ["AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret", "AWS_SESSION_TOKEN=4711-x"];
 
@@ -22,15 +24,16 @@ public sealed class S3ResponseTests : IDisposable
         [
             ("PermanentRedirect", 301, "Set region=eu-west-3."),
             ("AuthorizationHeaderMalformed", 400, "Set region=eu-west-3."),
+            ("IllegalLocationConstraintException", 400, "Correct region or endpoint."),
             ("RequestTimeTooSkewed", 403, "Synchronize the clocks"),
             ("ExpiredToken", 400, "credentials (ExpiredToken)"),
             ("AccessDenied", 403, "s3:ListBucket"),
         ];
         await using var store = new ScriptedAws(_sandbox, request =>
         {
-            (string code, int status, _) = errors.Single(error => request.Target == $"/shop/{error.Code}");
+            (string code, int status, string advice) = errors.Single(error => request.Target == $"/shop/{error.Code}");
             string body = $"<Error><Code>{code}</Code><Token-0>4711-x</Token-0></Error>";
-            return new(status, body, "x-amz-bucket-region: eu-west-3");
+            return new(status, body, advice.StartsWith("Set region", StringComparison.Ordinal) ? OtherRegion : null);
         });
         IEnumerable<string> groups =
             from error in errors

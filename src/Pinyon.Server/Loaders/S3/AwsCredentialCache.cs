@@ -59,9 +59,11 @@ internal sealed class AwsCredentialCache(string region, TimeProvider time)
     {
         if (provider is AssumeRoleAWSCredentials role) RoleSource.Value = await GetKeysAsync(role.SourceCredentials);
         ImmutableCredentials keys = await provider.GetCredentialsAsync();
+
+        // A variable that was filled from a file often ends with a line break, which would end the request's headers.
         return keys.UseToken
-            ? new SessionAWSCredentials(keys.AccessKey, keys.SecretKey, keys.Token)
-            : new BasicAWSCredentials(keys.AccessKey, keys.SecretKey);
+            ? new SessionAWSCredentials(keys.AccessKey.Trim(), keys.SecretKey.Trim(), keys.Token.Trim())
+            : new BasicAWSCredentials(keys.AccessKey.Trim(), keys.SecretKey.Trim());
     }
 
     // The SDK's messages are omitted, because they can quote a line of the credentials file, or a program's output.

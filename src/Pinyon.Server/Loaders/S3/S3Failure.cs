@@ -31,19 +31,20 @@ internal sealed partial class S3Failure(OriginFault fault, string message)
         int length = await body.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellationToken)
             .ConfigureAwait(false);
         string code = ErrorCode().Match(Encoding.UTF8.GetString(start, 0, length)).Groups["code"].Value;
-        string? region = Array.Find(response.Headers.GetLines("x-amz-bucket-region"), S3Bucket.IsLabel);
-        if (Explain(code, region, bucket) is not (OriginFault fault, string advice)) return response;
+        string[] regions = status is 301 or 400 ? response.Headers.GetLines("x-amz-bucket-region") : [];
+        string? otherRegion = Array.Find(regions, region => region != bucket.Region && S3Bucket.IsLabel(region));
+        if (Explain(code, otherRegion, bucket) is not (OriginFault fault, string advice)) return response;
 
         response.Dispose();
         return new S3Failure(fault, $"{StatusRule.Describe(status)} {advice}");
     }
 
-    private static (OriginFault, string)? Explain(string code, string? region, S3Bucket bucket) => code switch
+    private static (OriginFault, string)? Explain(string code, string? otherRegion, S3Bucket bucket) => code switch
     {
+        _ when otherRegion is not null =>
+            (OriginFault.Error, $"The bucket is not in the region {bucket.Region}. Set region={otherRegion}."),
         "PermanentRedirect" or "AuthorizationHeaderMalformed" or "IllegalLocationConstraintException" =>
-            (OriginFault.Error, region is null || region == bucket.Region
-                ? $"The store does not serve the bucket in the region {bucket.Region}. Correct region or endpoint."
-                : $"The bucket is not in the region {bucket.Region}. Set region={region}."),
+            (OriginFault.Error, $"It does not serve the bucket in {bucket.Region}. Correct region or endpoint."),
         "NoSuchBucket" or "InvalidBucketName" =>
             (OriginFault.Error, $"The bucket {bucket.Name} does not exist. Correct its name, or the endpoint."),
         "RequestTimeTooSkewed" =>
