@@ -61,7 +61,7 @@ internal sealed class OriginClient : IDisposable
 
         // Turn off the HttpClient's own timeout. The cache group's load timeout already cancels a slow request through
         // its cancellation token.
-        _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        _client = new HttpClient(options.AddSigner(handler, time)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
     public void Dispose() => _client.Dispose();
