@@ -105,7 +105,8 @@ public sealed class ChangingFilesTests(ITestOutputHelper output) : IAsyncDisposa
                 "--memory", "16MB", "--request-timeout", "30s", "--log-level", "error",
                 "--groups", $"files={origin.Address}/{{key}};slice-threshold=1MB;ttl=2s;load-timeout=1m",
             ];
-            WebApplication app = ServerHost.Build(ServerOptionsReader.Read(ConfigurationInput.FromProcess(flags)).Options!);
+            ConfigurationResult configuration = ServerOptionsReader.Read(ConfigurationInput.FromProcess(flags));
+            WebApplication app = ServerHost.Build(configuration.Options!);
             app.Services.GetRequiredService<ILoggerFactory>().AddProvider(_log);
             _servers.Add((app, new Uri($"http://127.0.0.1:{http}/v1/groups/files/keys/")));
         }

@@ -143,8 +143,9 @@ internal sealed class ConfiguredGroup
     /// <summary>The sizes of files, or null if the explicit <see cref="MaxValueBytes"/> leaves none.</summary>
     private FileLimits? Files => HasExplicitValueSize && _sliceThreshold >= MaxValueBytes
         ? null
-        : new FileLimits(
-            Math.Min(_sliceThreshold, MaxValueBytes), HasExplicitValueSize ? MaxValueBytes : long.MaxValue, _sliceLength);
+        : new FileLimits(Math.Min(_sliceThreshold, MaxValueBytes), MaxFileBytes, _sliceLength);
+
+    private long MaxFileBytes => HasExplicitValueSize ? MaxValueBytes : long.MaxValue;
 
     /// <summary>Lowers the default of <see cref="MaxValueBytes"/>, and the slices, to what the plan allows.</summary>
     public void LimitDefaultValueSize(MemoryPlan plan)

@@ -45,7 +45,7 @@ internal sealed class FileDownload(
 
     public override bool IsInStore => true;
 
-    /// <summary>Waits for the first bytes without a retry, while a failure can still be the response's status.</summary>
+    /// <summary>Waits for the first bytes without a retry, while a failure can still get a status.</summary>
     /// <exception cref="FileChangedException">The file must be described again.</exception>
     public Task StartAsync(CancellationToken cancellationToken) => GetPart().WaitAsync(cancellationToken);
 

@@ -88,7 +88,8 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         var value = new CacheEntryStream(entry with { Bytes = default, Stream = download, OmittedLength = start });
         try
         {
-            if (start < end && read.NeedsBytes?.Invoke(value) is not false) await download.StartAsync(cancellationToken);
+            bool needsBytes = start < end && read.NeedsBytes?.Invoke(value) is not false;
+            if (needsBytes) await download.StartAsync(cancellationToken);
             return value;
         }
         catch

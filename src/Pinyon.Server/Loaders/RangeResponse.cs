@@ -26,7 +26,8 @@ internal static class RangeResponse
     }
 
     /// <summary>Returns the length of the file of a response without an obstacle.</summary>
-    public static long GetFileLength(HttpResponseMessage response) => response.Content.Headers.ContentRange!.Length!.Value;
+    public static long GetFileLength(HttpResponseMessage response) =>
+        response.Content.Headers.ContentRange!.Length!.Value;
 
     /// <summary>Returns the version of the file of a response without an obstacle.</summary>
     /// <remarks>

@@ -185,10 +185,10 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
             foreach ((string key, VerifiedFile file) in origin.Files)
             {
                 RestReply reply = await server.Rest.SendAsync($"GET {Files}/keys/{key}");
-                reply.Status.ShouldBeOneOf([200, 409, 502], $"{server}");
+                if (reply.Status != 200) reply.ShouldBeProblem(502, "load_failed");
                 if (reply.Status == 200) reply.Body.AsSpan().SequenceEqual(file.ReadAll()).ShouldBeTrue($"{server}");
                 served += reply.Status == 200 ? 1 : 0;
-                (await server.Rest.SendAsync($"GET {Files}/keys/{key}?collections=true")).Status.ShouldBeOneOf(404, 409);
+                (await server.Rest.SendAsync($"GET {Files}/keys/{key}?collections=true")).ShouldHaveStatus(404);
                 (await server.Rest.SendAsync($"GET {Files}/explain/{key}")).ShouldHaveStatus(200);
             }
 

@@ -31,14 +31,14 @@ internal sealed class FileOrigin : IAsyncDisposable
     /// <summary>The range of each request, which is null for a whole file.</summary>
     public ConcurrentQueue<RangeItemHeaderValue?> Requests { get; } = new();
 
-    /// <summary>Runs before each body, and may change the response. Only a status of 200 or 206 gets the body.</summary>
+    /// <summary>Runs before each body, and may change the response. Only 200 and 206 get the body.</summary>
     public Func<HttpContext, Task> BeforeBody { get; set; } = _ => Task.CompletedTask;
 
     public bool IgnoresRanges { get; set; }
 
     /// <summary>The first bytes of the requested ranges, without the heads by which files are described.</summary>
     public long[] SliceStarts =>
-        [.. Requests.Where(range => range is not (null or { From: 0, To: 16_383 })).Select(range => range!.From!.Value)];
+        [.. Requests.Where(each => each is not (null or { From: 0, To: 16_383 })).Select(each => each!.From!.Value)];
 
     public static async Task<FileOrigin> StartAsync()
     {

@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
@@ -81,7 +82,8 @@ public sealed class SliceGroupTests
     public void A_description_migrates_only_to_a_member_that_knows_its_type(bool isPreviousRelease, int loads) =>
         Run("", async cluster =>
         {
-            if (isPreviousRelease) cluster.WrapTransport = inner => new ReadThroughCluster.PreviousReleaseTransport(inner);
+            cluster.WrapTransport =
+                inner => isPreviousRelease ? new ReadThroughCluster.PreviousReleaseTransport(inner) : inner;
             await cluster.StartUntilReadyAsync('a', "a");
             cluster.Set("ab");
             await cluster.StartUntilReadyAsync('b', "ab");
@@ -89,10 +91,31 @@ public sealed class SliceGroupTests
 
             await cluster.ChangeAsync("b");
 
-            CacheEntry? entry = await cluster.On('b').Api.OpenValueOrFileAsync(MovingKey, load: true, start: 5, default);
+            CacheEntry? entry =
+                await cluster.On('b').Api.OpenValueOrFileAsync(MovingKey, load: true, start: 5, default);
             FileDescription.Decode(entry!.Value.Bytes).ShouldNotBeNull().Length.ShouldBe(1L << 40);
             _loads.ShouldBe(loads);
         });
+
+    [Theory]
+    [InlineData((int)PeerOperation.Load, (int)PeerStatus.LoadFailed)]
+    [InlineData((int)PeerOperation.Get, (int)PeerStatus.NotFound)]
+    [InlineData((int)PeerOperation.Touch, (int)PeerStatus.NotFound)]
+    [InlineData((int)PeerOperation.Explain, (int)PeerStatus.NotFound)]
+    public void A_node_of_the_previous_release_gets_an_error_or_a_miss_instead_of_a_description(
+        int operation, int status) => Run("a", async cluster =>
+    {
+        await cluster.On('a').Api.OpenValueOrFileAsync("f", load: true, start: 0, default);
+        var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
+        var request = new PeerRequest((PeerOperation)operation, Name, header, [new PeerItem("f")])
+        {
+            IsFromPreviousRelease = true,
+        };
+
+        using PeerReply reply = await cluster['a'].Handler.HandleAsync(request, default);
+
+        (reply.Results[0].Status, reply.Results[0].Type).ShouldBe(((PeerStatus)status, EntryType.String));
+    });
 
     [Fact]
     public void A_group_cannot_have_the_name_of_a_slice_group() =>

@@ -20,6 +20,6 @@ internal enum EntryType : byte
     /// <summary>A sequence of elements.</summary>
     List,
 
-    /// <summary>A <see cref="FileDescription"/>. A member of protocol 4 is never sent one to store.</summary>
+    /// <summary>A <see cref="FileDescription"/>. A member of protocol 4 never receives one.</summary>
     File,
 }

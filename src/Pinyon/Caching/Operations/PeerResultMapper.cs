@@ -1,6 +1,7 @@
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Values;
 
 namespace Pinyon.Operations;
 
@@ -41,4 +42,19 @@ internal static class PeerResultMapper
         TimedOutLoad => new PeerResult(PeerStatus.TimedOut),
         BusyLoad => new PeerResult(PeerStatus.Busy),
     };
+
+    /// <summary>
+    /// Replaces the descriptions of files by errors or misses, for a node of protocol 4, which would reject the whole
+    /// reply.
+    /// </summary>
+    public static void HideFiles(Span<PeerResult> results, PeerOperation operation)
+    {
+        foreach (ref PeerResult result in results)
+        {
+            if (result.Type is not EntryType.File) continue;
+            result = ToResult(operation is PeerOperation.Load
+                ? new FailedLoad(FileDescription.NotAValueMessage, Error: null)
+                : LoadOutcome.NotFound);
+        }
+    }
 }

@@ -95,6 +95,7 @@ internal sealed class PeerRequestHandler(
         (PeerResult[] results, BudgetReservation share) = group is not null && IsForExecutor(request.Operation)
             ? await ExecuteAsync(group, request, readLease, cancellationToken)
             : await HandleControlMessageAsync(group, view, request, client, cancellationToken);
+        if (request.IsFromPreviousRelease) PeerResultMapper.HideFiles(results, request.Operation);
 
         // Let the invalidations of a write reach the sender's tracking clients before the write's reply does.
         if (KeyEvents.Grantor.IsActive && AppliesClientWrites(request.Operation))
