@@ -31,4 +31,28 @@ public sealed class SlicedFileTests
         (await file.VerifyAsync(download, position)).ShouldBe(file.Length, cluster.Nodes[0].Process.Output);
         origin.SliceStarts.Length.ShouldBeGreaterThan(41);
     }
+
+    [Fact]
+    public async Task While_the_nodes_have_different_origins_each_serves_whole_files()
+    {
+        await using FileOrigin old = await FileOrigin.StartAsync();
+        await using FileOrigin next = await FileOrigin.StartAsync();
+        await using LocalCluster cluster = LocalCluster.WithFreePorts(3);
+        FileOrigin[] origins = [next, old, old];
+        await Task.WhenAll(cluster.Nodes.Select((node, i) => node.StartAsync(
+            cluster.Nodes, "--groups", $"files={origins[i].Address}/{{key}};slice-threshold=1MB", "--memory", "32MB")));
+        await cluster.SettledAsync();
+        using var client = new HttpClient();
+
+        for (int key = 0; key < 6; key++)
+        {
+            old.Files[$"f{key}"] = new(3 << 20, Version: 1);
+            next.Files[$"f{key}"] = new(3 << 20, Version: 2);
+            foreach ((ServerNode node, FileOrigin origin) in cluster.Nodes.Zip(origins))
+            {
+                await using Stream body = await client.GetStreamAsync(new Uri(node.Http, $"{Path}{key}"), Token);
+                (await origin.Files[$"f{key}"].VerifyAsync(body)).ShouldBe(3 << 20);
+            }
+        }
+    }
 }

@@ -132,6 +132,9 @@ internal readonly struct Keyspace(
     /// <param name="attributes">The attributes of the written entry.</param>
     public string? Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes)
     {
+        // A file's slices are named after its key.
+        if (attributes.Type is EntryType.File && !source.SequenceEqual(target)) return RespErrors.WrongType;
+
         // Eviction does not wait for key locks, so the source can have disappeared since the caller looked it up.
         WriteStatus status = view.Copy(source, target, attributes);
         if (status is WriteStatus.NotFound) return KeyspaceErrors.NoSuchKey;

@@ -65,6 +65,7 @@ internal sealed class ServerGroups : IDisposable
 
             group.Loader = origin.LoadAsync;
             group.SliceLoader = origin.LoadSliceAsync;
+            group.ReportsProgress = true;
             group.OriginName = origin.Loader.Name;
             group.OriginVersion = origin.Loader.Identity;
         }

@@ -19,11 +19,11 @@ internal sealed class FileDownload(
     //   2. the slices, unless the file may not be cached
     //   3. the origin itself, as one range up to the client's last byte
     //
-    // A slice is missing if its owner's origin has another version. The download's own origin can still have the old
-    // one, because the group's configuration may have changed since.
+    // A slice is missing if its owner's origin has another version. The download's own origin can still have the right
+    // one, because the nodes' configurations can differ, and the group's may have changed since the download began.
 
     /// <summary>The attempts for one position. With their delays, they outlast the failover of a slice.</summary>
-    private const int MaxAttempts = 8;
+    private const int MaxAttempts = 10;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
@@ -40,9 +40,13 @@ internal sealed class FileDownload(
     /// <summary>The reader of the slices, which this stream disposes, or null if the file is not cached.</summary>
     public required SliceReader? Slices { private get; init; }
 
-    /// <summary>Is called once when a slice is missing. It throws if the origin must not be asked.</summary>
-    public required Func<Task> OnSliceMissing { private get; init; }
+    /// <summary>Whether the origin may be asked for the bytes that are not cached.</summary>
+    public required bool MayLoad { private get; init; }
 
+    /// <summary>Is called when the origin no longer has this version, before the download fails.</summary>
+    public required Func<Task> OnChanged { private get; init; }
+
+    /// <summary>Is true because the download limits its own memory, and survives the loss of a slice.</summary>
     public override bool IsInStore => true;
 
     /// <summary>Waits for the first bytes without a retry, while a failure can still get a status.</summary>
@@ -90,12 +94,14 @@ internal sealed class FileDownload(
         if (Slices is not null && !_hasLeftSlices)
         {
             if (await Slices.OpenAsync(position) is { } slice) return slice;
-            await OnSliceMissing();
             _hasLeftSlices = true;
         }
 
-        return await OriginStream.OpenAsync(origin, range with { Start = position, End = End }, time, ended.Token)
-            ?? throw new FileChangedException();
+        if (!MayLoad) throw new FileChangedException("A slice is not cached, and the read may not load it");
+        FileRange rest = range with { Start = position, End = End };
+        if (await OriginStream.OpenAsync(origin, rest, time, ended.Token) is { } direct) return direct;
+        await OnChanged();
+        throw new FileChangedException();
     }
 
     private void ClosePart()

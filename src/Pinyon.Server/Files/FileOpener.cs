@@ -1,5 +1,6 @@
 using Pinyon.Server.Api;
 using Pinyon.Server.Configuration;
+using Pinyon.Server.Http;
 using Pinyon.Server.Loaders;
 using Pinyon.Values;
 
@@ -47,43 +48,48 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         return found is { } value ? new CacheEntryStream(value, read.Range.Start) : null;
     }
 
-    /// <summary>Removes a key's description, unless another reader has replaced it. Returns whether it has.</summary>
-    private static async Task<bool> TryRemoveAsync(CacheGroup group, CacheKey key, FileDescription? file)
+    /// <summary>Removes a key's description. Returns false if another reader has removed or replaced it.</summary>
+    private static async Task<bool> TryRemoveAsync(CacheGroup group, CacheKey key, FileDescription file)
     {
         CacheEntry? current = await group.Api.OpenValueOrFileAsync(key, load: false, ^0, CancellationToken.None);
         return current is { Type: EntryType.File } entry
-            && FileDescription.Decode(entry.Bytes)?.Generation == file?.Generation
+            && FileDescription.Decode(entry.Bytes)?.Generation == file.Generation
             && await group.RemoveAsync(key, entry.Version, CancellationToken.None);
     }
 
     private async Task<CacheEntryStream?> OpenVersionAsync(
         CacheGroup group, ValueRead read, CacheEntry entry, CancellationToken cancellationToken)
     {
-        // 1. Check that the description belongs to this key and to an origin.
-        FileDescription? file = FileDescription.Decode(entry.Bytes);
         if (groups.FindOrigin(group.Name) is not { } origin)
         {
             throw new ApiException(ApiError.WrongType, "The key holds a file. Ask a node that has the group's origin.");
         }
 
-        if (file?.KeyHash != StableHash.Of(read.Key.Bytes.Span))
+        // 1. The owner's description is of no use if this node has another origin, as during a change of the
+        //    configuration, or its own copy of a directory. This node then loads the key for its client alone.
+        FileDescription? file = FileDescription.Decode(entry.Bytes);
+        if (file?.Source != IFileOrigin.HashSource(origin.Loader.Identity, read.Key))
         {
-            await TryRemoveAsync(group, read.Key, file);
-            throw new FileChangedException();
+            if (!read.Load) return null;
+            LoadResult own = await group.Api.L2.LoadUnsharedAsync(read.Key, cancellationToken);
+            if (own.Status is not LoadStatus.Found) return null;
+
+            var status = new CacheStatus(own.IsPrivate ? CacheStatusKind.Private : CacheStatusKind.Uncacheable);
+            entry = entry with { Bytes = own.Bytes, Type = own.Type, ContentType = own.ContentType };
+            entry = entry with { CacheStatus = status, IsStale = false, ETagVersion = StableHash.Of(own.Bytes.Span) };
+            if (own.Type is not EntryType.File) return new CacheEntryStream(entry, read.Range.Start);
+            file = FileDescription.Decode(own.Bytes)!;
         }
 
-        // 2. A description that was not stored has no later reader, so its slices would be useless. Its version changes
-        //    with each load, so the origin's version becomes the ETag.
-        bool isCached = entry.Status is not CacheEntryStatus.Uncacheable;
-        if (!isCached)
+        // 2. A description that was not stored gets another version with each load, so the file decides the ETag.
+        if (entry.Status is CacheEntryStatus.Uncacheable)
         {
-            file = origin.Loader is IFileOrigin files ? await files.LocalizeAsync(read.Key, file) : null;
-            if (file is null) return null;
-            entry = entry with { ETagVersion = (ulong)file.Version };
+            entry = entry with { ETagVersion = (ulong)file.Version ^ StableHash.Of(file.Head.Span) };
         }
 
         // 3. Wait for the first bytes, unless the response has none.
         (long start, long end) = read.Range.Locate(file.Length);
+        if (IoThreadLimits.MustLeaveToCopy(end - start)) await IoThread.LeaveAsync();
         FileDownload download = CreateDownload(group, origin, read, entry.Status, file);
         var value = new CacheEntryStream(entry with { Bytes = default, Stream = download, OmittedLength = start });
         try
@@ -103,6 +109,8 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         CacheGroup group, GroupOrigin origin, ValueRead read, CacheEntryStatus status, FileDescription file)
     {
         (long start, long end) = read.Range.Locate(file.Length);
+
+        // A description that was not stored has no later reader, so its slices would be useless.
         bool isSliced = status is not CacheEntryStatus.Uncacheable && read.Key.Bytes.Length <= FileRange.MaxKeyLength;
         CacheGroup? slices = isSliced ? node.Api.Groups.OpenSlices(group.Name) : null;
 
@@ -115,12 +123,12 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
             End = end,
             Head = usesHead ? file.Head : default,
             Slices = slices is null ? null : new SliceReader(slices.Api, read, file, _readAhead, time, ended.Token),
-            OnSliceMissing = ForgetVersionAsync,
+            MayLoad = read.Load,
+            OnChanged = ForgetVersionAsync,
         };
 
         async Task ForgetVersionAsync()
         {
-            if (!read.Load) throw new FileChangedException("A slice is not cached, and the read may not load it");
             if (await TryRemoveAsync(group, read.Key, file)) origin.Mismatches.Record(read.Key);
         }
     }

@@ -12,10 +12,9 @@ internal interface IFileOrigin
     static UInt128 HashVersion(params ReadOnlySpan<string?> texts) =>
         BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', texts))));
 
-    /// <summary>Returns the version that this node must read of a file that its owner has described.</summary>
-    /// <returns>Null if this node does not have the file.</returns>
-    /// <exception cref="Loaders.OriginException">The origin fails.</exception>
-    Task<FileDescription?> LocalizeAsync(CacheKey key, FileDescription described);
+    /// <summary>Returns a <see cref="FileDescription.Source"/>.</summary>
+    static ulong HashSource(string originIdentity, CacheKey key) =>
+        StableHash.OfName(originIdentity) ^ StableHash.Of(key.Bytes.Span);
 
     /// <summary>Opens a range for asynchronous reads, which never return bytes of another version.</summary>
     /// <returns>Null if the origin no longer has that version.</returns>

@@ -10,13 +10,15 @@ internal sealed class MemoryValueStream(ReadOnlyMemory<byte> bytes, byte[]? pool
 {
     private byte[]? _pooled = pooled;
 
-    /// <summary>Reads a stream to its end, and disposes it.</summary>
-    public static async Task<ValueStream> CopyAsync(ValueStream source, CancellationToken cancellationToken)
+    /// <summary>Copies a stream, or its first <paramref name="maxLength"/> bytes, and disposes it.</summary>
+    public static async Task<ValueStream> CopyAsync(
+        ValueStream source, int maxLength, CancellationToken cancellationToken)
     {
         await using (source)
         {
-            byte[] array = ByteArrays.Rent(ByteArrays.RoundUp((int)source.Length));
-            Memory<byte> copy = array.AsMemory(0, (int)source.Length);
+            int length = (int)Math.Min(source.Length, maxLength);
+            byte[] array = ByteArrays.Rent(ByteArrays.RoundUp(length));
+            Memory<byte> copy = array.AsMemory(0, length);
             await source.FillAsync(copy, cancellationToken);
             return new MemoryValueStream(copy, array);
         }

@@ -18,9 +18,10 @@ internal sealed class SliceReader(
     TimeProvider time,
     CancellationToken ended) : IAsyncDisposable
 {
-    // A slice that is read ahead is copied into the heap. If it were only loaded, it could be evicted before its turn,
-    // and an open stream would occupy a pin or its connection's credit. While the budget has no memory, nothing is read
-    // ahead, and the client's slice is streamed like any large value.
+    // A slice that is read ahead is copied into the heap. If it were only loaded, it could be evicted before its turn.
+    // The client's own slice is sent from the store if this node has it, and otherwise copied too, because an unread
+    // transfer would occupy the memory for messages. While the budget has no memory, nothing is read ahead, and the
+    // client's slice is copied in small pieces.
     //
     // The number of slices ahead follows Little's law: the time until a slice begins to arrive, divided by the time
     // that the client needs for one. A slow client therefore holds none, and neither does a client of local hits.
@@ -34,6 +35,9 @@ internal sealed class SliceReader(
 
     /// <summary>The factor by which a quick slice lowers the expected latency. A slow one raises it at once.</summary>
     private const double LatencyDecay = 0.875;
+
+    /// <summary>A client that needs longer for one slice gives up those ahead, whose memory others can use.</summary>
+    private static readonly TimeSpan MaxPaceAhead = TimeSpan.FromSeconds(1);
 
     private readonly Queue<Task<ValueStream?>> _ahead = [];
     private long _index = -1;
@@ -52,6 +56,7 @@ internal sealed class SliceReader(
         ReleaseCurrent();
         (long index, long offset) = Math.DivRem(position, file.SliceLength);
         TimeSpan? pace = _returnedAt is { } returnedAt ? time.GetElapsedTime(returnedAt) : null;
+        if (pace > MaxPaceAhead) await DiscardAheadAsync();
         Task<ValueStream?>? early = index != _index && _ahead.Count > 0 ? _ahead.Dequeue() : null;
         _isCurrentReserved = early is not null;
         _index = index;
@@ -62,14 +67,24 @@ internal sealed class SliceReader(
         ValueStream? slice = await opening;
 
         // 3. A slice that was read ahead reports no failure, so read it again.
-        if (slice is null && early is not null) slice = await OpenSliceAsync(index, (int)offset);
+        if (early is null || slice is null)
+        {
+            if (early is not null) slice = await OpenSliceAsync(index, (int)offset);
+            if (slice is { IsInStore: false }) slice = await HoldAsync(slice);
+        }
+
         _returnedAt = time.GetTimestamp();
-        return slice is MemoryValueStream && !_isCurrentReserved ? await HoldAsync(slice) : slice;
+        return slice;
     }
 
-    public async ValueTask DisposeAsync()
+    public ValueTask DisposeAsync()
     {
         ReleaseCurrent();
+        return DiscardAheadAsync();
+    }
+
+    private async ValueTask DiscardAheadAsync()
+    {
         while (_ahead.TryDequeue(out Task<ValueStream?>? fetch))
         {
             if (await fetch is { } slice) await slice.DisposeAsync();
@@ -77,8 +92,9 @@ internal sealed class SliceReader(
         }
     }
 
-    private int CountSlicesAhead(TimeSpan pace) =>
-        (int)Math.Min((_latency / (pace + TimeSpan.FromTicks(1))) + 1 - ToleratedWait, MaxSlicesAhead);
+    private int CountSlicesAhead(TimeSpan pace) => pace > MaxPaceAhead
+        ? 0
+        : (int)Math.Min((_latency / (pace + TimeSpan.FromTicks(1))) + 1 - ToleratedWait, MaxSlicesAhead);
 
     private void ReadAhead(int count)
     {
@@ -96,7 +112,8 @@ internal sealed class SliceReader(
         try
         {
             ValueStream? slice = await OpenSliceAsync(index, offset: 0);
-            return slice is null or MemoryValueStream ? slice : await MemoryValueStream.CopyAsync(slice, ended);
+            if (slice is null or MemoryValueStream) return slice;
+            return await MemoryValueStream.CopyAsync(slice, file.SliceLength, ended);
         }
         catch (Exception)
         {
@@ -111,7 +128,7 @@ internal sealed class SliceReader(
         var range = new FileRange(read.Key, file.Version, start, Math.Min(start + file.SliceLength, file.Length));
         CacheKey name = range.ToSliceName(file.Generation);
         long requestedAt = time.GetTimestamp();
-        CacheEntry? found = await slices.OpenValueOrFileAsync(name, read.Load, offset, ended);
+        CacheEntry? found = await TryReadAsync(name, offset);
 
         // Concurrent slices may lose an update, which only changes the number of slices ahead.
         TimeSpan latency = time.GetElapsedTime(requestedAt);
@@ -120,19 +137,27 @@ internal sealed class SliceReader(
         return (ValueStream?)slice.Stream ?? new MemoryValueStream(slice.Bytes[(int)(offset - slice.OmittedLength)..]);
     }
 
-    // A slice that could not be pinned arrives in its loader's array, which a slow client must not keep uncounted.
+    private async ValueTask<CacheEntry?> TryReadAsync(CacheKey name, int offset)
+    {
+        try
+        {
+            return await slices.OpenValueOrFileAsync(name, read.Load, offset, ended);
+        }
+        catch (CacheException exception) when (exception.Failure is CacheFailure.NoSuchGroup)
+        {
+            // The slice's owner runs a release without slices.
+            return null;
+        }
+    }
+
+    // Slow clients hold their slices for long, so they leave half of the budget for reading ahead.
     private async Task<ValueStream> HoldAsync(ValueStream slice)
     {
-        if (slice.Length <= MemoryBudget.MaxUncountedBytes) return slice;
-        _isCurrentReserved = budget.TryReserve(file.SliceLength);
-        if (_isCurrentReserved) return slice;
-
-        await using (slice)
-        {
-            byte[] start = ByteArrays.Allocate(MemoryBudget.MaxUncountedBytes);
-            await slice.FillAsync(start, ended);
-            return new MemoryValueStream(start);
-        }
+        _isCurrentReserved = _isCurrentReserved
+            || (budget.UsedBytes < budget.MaxBytes / 2 && budget.TryReserve(file.SliceLength));
+        if (_isCurrentReserved && slice is MemoryValueStream) return slice;
+        return await MemoryValueStream.CopyAsync(
+            slice, _isCurrentReserved ? file.SliceLength : MemoryBudget.MaxUncountedBytes, ended);
     }
 
     private void ReleaseCurrent()

@@ -31,6 +31,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     private const int AgePerLifetime = 10;
     private const int MaxReads = 3;
     private const int ReadChunkSize = 1 << 20;
+    private const int MaxStreamThreads = 32;
     private const string BeingWritten = "The file is being written. Write a temporary file instead, and rename it.";
 
     /// <summary>
@@ -43,6 +44,9 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     private static readonly TimeSpan UnknownAgeLifetime = TimeSpan.FromSeconds(1);
 
     private readonly string _directory = Path.GetFullPath(directory);
+
+    /// <summary>Reads the large files. Each directory has its own threads, so a stuck disk stops no other one.</summary>
+    private readonly DedicatedThreadScheduler _streamThreads = new("Pinyon files", MaxStreamThreads);
 
     /// <summary>The files that count as missing.</summary>
     public NamedFileSet HiddenFiles { get; init; } = new();
@@ -65,39 +69,20 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
         ValueTask.FromResult(Load(key, context, cancellationToken));
 
-    public Task<FileDescription?> LocalizeAsync(CacheKey key, FileDescription described) => RunAsync(() =>
-    {
-        using SafeFileHandle? file = OpenCurrent(key);
-        return file is null ? null : Describe(key, FileStamp.Read(file));
-    });
-
-    public Task<Stream?> OpenAsync(FileRange range, CancellationToken cancellationToken) => RunAsync<Stream?>(() =>
-    {
-        if (OpenCurrent(range.Key) is not { } file) return null;
-        var stamp = FileStamp.Read(file);
-        if (Describe(range.Key, stamp).Version == range.Version) return new LocalFileStream(file, stamp, range);
-        file.Dispose();
-        return null;
-    });
-
-    private static FileDescription Describe(CacheKey key, FileStamp stamp) =>
-        new(stamp.Length, IFileOrigin.HashVersion(stamp.Validator))
-        {
-            KeyHash = StableHash.Of(key.Bytes.Span),
-            SliceLength = FileLimits.MinSliceLength,
-        };
-
-    private static async Task<T> RunAsync<T>(Func<T> call)
+    public async Task<Stream?> OpenAsync(FileRange range, CancellationToken cancellationToken)
     {
         try
         {
-            return await LocalFileStream.RunAsync(call);
+            return await LocalFileStream.RunAsync(() => Open(range), _streamThreads, cancellationToken);
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
             throw new OriginException(ToFailure(exception));
         }
     }
+
+    private static FileDescription Describe(FileStamp stamp) =>
+        new(stamp.Length, IFileOrigin.HashVersion(stamp.Validator)) { SliceLength = FileLimits.MinSliceLength };
 
     // Reports only the exception's type. Its message contains the local file path, which must not be revealed to other
     // machines.
@@ -129,6 +114,15 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
         {
             return ToFailure(exception);
         }
+    }
+
+    private LocalFileStream? Open(FileRange range)
+    {
+        if (OpenCurrent(range.Key) is not { } file) return null;
+        var stamp = FileStamp.Read(file);
+        if (Describe(stamp).Version == range.Version) return new LocalFileStream(file, stamp, range, _streamThreads);
+        file.Dispose();
+        return null;
     }
 
     // Returns null if the key names no file that may be served.
@@ -172,7 +166,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
         var stamp = FileStamp.Read(file);
         if (LargeFiles?.Covers(stamp.Length) is true)
         {
-            return LoadResult.Found(Describe(key, stamp).Encode()) with { Type = EntryType.File, IsCacheable = false };
+            return LoadResult.Found(Describe(stamp).Encode()) with { Type = EntryType.File, IsCacheable = false };
         }
 
         if (stamp.Length > maxBytes)

@@ -100,9 +100,6 @@ internal sealed class HttpLoader : IOriginLoader, IFileOrigin
         }
     }
 
-    public Task<FileDescription?> LocalizeAsync(CacheKey key, FileDescription described) =>
-        Task.FromResult<FileDescription?>(described);
-
     public async Task<Stream?> OpenAsync(FileRange range, CancellationToken cancellationToken)
     {
         if (_origin.GetUrl(range.Key) is not { } address) return null;
@@ -197,7 +194,7 @@ internal sealed class HttpLoader : IOriginLoader, IFileOrigin
             RangeResponse.GetFileLength(response), RangeResponse.GetVersion(response, request, Identity))
         {
             Generation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
-            KeyHash = StableHash.Of(load.Key.Bytes.Span),
+            Source = IFileOrigin.HashSource(Identity, load.Key),
             SliceLength = files.SliceLength,
             Head = head,
         };

@@ -8,29 +8,38 @@ namespace Pinyon.Server.Loaders;
 /// <param name="file">The file, which the stream closes.</param>
 /// <param name="stamp">The stamp of the version to read.</param>
 /// <param name="range">The bytes to read.</param>
-internal sealed class LocalFileStream(SafeFileHandle file, FileStamp stamp, FileRange range) : ValueStream(range.Length)
+/// <param name="threads">Runs the calls of the file system, because a slow disk must not block the thread pool.</param>
+internal sealed class LocalFileStream(SafeFileHandle file, FileStamp stamp, FileRange range, TaskScheduler threads)
+    : ValueStream(range.Length)
 {
-    private const int MaxThreads = 32;
+    // A cancelled read keeps running, so it must not write into the caller's memory.
+    private readonly byte[] _buffer = new byte[MemoryBudget.MaxUncountedBytes];
 
-    private static readonly DedicatedThreadScheduler Scheduler = new("Pinyon files", MaxThreads);
+    /// <summary>Runs a blocking call. A cancellation ends the wait for it, even if the disk is stuck.</summary>
+    public static Task<T> RunAsync<T>(Func<T> call, TaskScheduler threads, CancellationToken cancellationToken)
+    {
+        var options = TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously;
+        return Task.Factory.StartNew(call, cancellationToken, options, threads).WaitAsync(cancellationToken);
+    }
 
-    /// <summary>Runs a call of the file system outside of the thread pool, which a slow disk must not block.</summary>
-    public static Task<T> RunAsync<T>(Func<T> call) => Task.Factory.StartNew(
-        call,
-        CancellationToken.None,
-        TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
-        Scheduler);
-
-    protected override ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken) =>
-        new(RunAsync(() =>
-        {
-            int count = RandomAccess.Read(file, destination.Span, range.Start + Position);
-            return count > 0 && FileStamp.Read(file).HasSameContentAs(stamp) ? count : throw new FileChangedException();
-        }));
+    protected override async ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
+    {
+        Memory<byte> bytes = _buffer.AsMemory(0, Math.Min(destination.Length, _buffer.Length));
+        long position = range.Start + Position;
+        int count = await RunAsync(() => ReadUnchanged(bytes.Span, position), threads, cancellationToken);
+        bytes[..count].CopyTo(destination);
+        return count;
+    }
 
     protected override void Dispose(bool disposing)
     {
         file.Dispose();
         base.Dispose(disposing);
+    }
+
+    private int ReadUnchanged(Span<byte> bytes, long position)
+    {
+        int count = RandomAccess.Read(file, bytes, position);
+        return count > 0 && FileStamp.Read(file).HasSameContentAs(stamp) ? count : throw new FileChangedException();
     }
 }

@@ -205,8 +205,7 @@ public sealed class SlicedFileTests : IAsyncLifetime
             "SELECT 1\r\nGET f\r\nGETRANGE f 0 9\r\nMGET f\r\nTYPE f\r\nRENAME f renamed\r\nQUIT\r\n"u8.ToArray());
         using var replies = new StreamReader(redis.GetStream());
         (await replies.ReadToEndAsync(Cancellation)).Split("\r\n").Select(line => line.Split(' ')[0])
-            .ShouldBe(["+OK", "-WRONGTYPE", "-WRONGTYPE", "*1", "$-1", "+file", "+OK", "+OK", ""]);
-        (await server.Rest.SendAsync($"HEAD {Group}/keys/renamed")).ShouldHaveStatus(404);
+            .ShouldBe(["+OK", "-WRONGTYPE", "-WRONGTYPE", "*1", "$-1", "+file", "-WRONGTYPE", "+OK", ""]);
     }
 
     [Fact]

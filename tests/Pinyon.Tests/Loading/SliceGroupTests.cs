@@ -28,7 +28,7 @@ public sealed class SliceGroupTests
             var file = new FileDescription(20 + random.NextInt64(1L << 50), new((ulong)random.NextInt64(), (ulong)i))
             {
                 Generation = (ulong)random.NextInt64(),
-                KeyHash = (ulong)random.NextInt64(),
+                Source = (ulong)random.NextInt64(),
                 SliceLength = random.Next(1, int.MaxValue),
             };
             random.NextBytes(head);
@@ -54,6 +54,8 @@ public sealed class SliceGroupTests
         await ReadSlicesAsync(cluster['b'], count: 30);
         _loads.ShouldBe(30);
         cluster['b'].Api.Groups.Names.ShouldBe([Name]);
+        cluster['b'].LocalGroups.Announcement.Groups.Keys.ShouldBe([Name]);
+        cluster['b'].Api.Groups.OpenSlices($"{Name} (slices)").ShouldBeNull();
     });
 
     [Fact]

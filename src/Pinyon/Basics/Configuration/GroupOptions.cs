@@ -302,7 +302,7 @@ public sealed class GroupOptions
     internal CacheLoader? SliceLoader { get; set; }
 
     /// <summary>Whether the loader calls <see cref="LoadContext.ReportProgress"/>.</summary>
-    internal bool ReportsProgress => OriginName is not null;
+    internal bool ReportsProgress { get; set; }
 
     /// <summary>The <see cref="LoadTimeout"/> if the application has set it, or else null.</summary>
     internal TimeSpan? ExplicitLoadTimeout { get; set; }

@@ -18,11 +18,11 @@ internal sealed record FileDescription(long Length, UInt128 Version)
 
     // The layout, with sizes in bytes:
     //
-    //   format (8)   length (8)   version (16)   generation (8)   key hash (8)   slice length (4)   head
+    //   format (8)   length (8)   version (16)   generation (8)   source (8)   slice length (4)   head
     private const int LengthOffset = 8;
     private const int VersionOffset = 16;
     private const int GenerationOffset = 32;
-    private const int KeyHashOffset = 40;
+    private const int SourceOffset = 40;
     private const int SliceLengthOffset = 48;
     private const int HeadOffset = 52;
 
@@ -32,8 +32,8 @@ internal sealed record FileDescription(long Length, UInt128 Version)
     /// </summary>
     public ulong Generation { get; init; }
 
-    /// <summary>The <see cref="StableHash"/> of the key, which differs after Redis's <c>RENAME</c>.</summary>
-    public ulong KeyHash { get; init; }
+    /// <summary>A hash of the origin and the key for which this holds, or zero if it holds only for one node.</summary>
+    public ulong Source { get; init; }
 
     /// <summary>The length of every slice but the last.</summary>
     public int SliceLength { get; init; }
@@ -54,7 +54,7 @@ internal sealed record FileDescription(long Length, UInt128 Version)
             BinaryPrimitives.ReadUInt128LittleEndian(bytes[VersionOffset..]))
         {
             Generation = BinaryPrimitives.ReadUInt64LittleEndian(bytes[GenerationOffset..]),
-            KeyHash = BinaryPrimitives.ReadUInt64LittleEndian(bytes[KeyHashOffset..]),
+            Source = BinaryPrimitives.ReadUInt64LittleEndian(bytes[SourceOffset..]),
             SliceLength = BinaryPrimitives.ReadInt32LittleEndian(bytes[SliceLengthOffset..]),
             Head = value[HeadOffset..],
         };
@@ -68,7 +68,7 @@ internal sealed record FileDescription(long Length, UInt128 Version)
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(LengthOffset), Length);
         BinaryPrimitives.WriteUInt128LittleEndian(bytes.AsSpan(VersionOffset), Version);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(GenerationOffset), Generation);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(KeyHashOffset), KeyHash);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(SourceOffset), Source);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(SliceLengthOffset), SliceLength);
         Head.Span.CopyTo(bytes.AsSpan(HeadOffset));
         return bytes;

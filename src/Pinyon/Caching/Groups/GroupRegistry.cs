@@ -33,7 +33,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     //
     // The Redis databases db1 to db15 are undeclared groups that need no declaration. A node creates one at its first
     // use, derives its options from those of the group "default" unless a member declares it, and never drops it.
-    // A SliceGroup needs no declaration either, and is dropped together with its parent.
+    // A SliceGroup needs no declaration either, and is dropped together with its parent. It is never announced, so a
+    // member of protocol 4 cannot store it.
 
     /// <summary>The maximum number of groups, besides databases, that this node stores without declaring.</summary>
     public const int MaxUndeclaredGroups = 64;
@@ -312,7 +313,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             created = [.. _lastDeclaredAt.Keys, .. _declaredLater, .. _dropped.Select(each => each.Group)];
         }
 
-        foreach (LocalGroup group in created) await group.DisposeAsync();
+        foreach (LocalGroup group in created.OrderBy(each => each.Parent is null)) await group.DisposeAsync();
     }
 
     /// <summary>Sets the slots whose entries all groups retain, including the groups that are created later.</summary>
@@ -444,13 +445,15 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private LocalGroup? CreateSliceGroup(string parentName)
     {
         string name = SliceGroup.GetName(parentName);
-        if (name.Length > GroupOptions.MaxNameLength || FindOrCreate(parentName) is not { } parent) return null;
+        if (name.Length > GroupOptions.MaxNameLength || SliceGroup.FindParentName(parentName) is not null) return null;
+        if (FindOrCreate(parentName) is not { } parent) return null;
         using (_lock.Enter())
         {
             if (Find(name) is { } existing) return existing;
             if (_isDisposed || Find(parentName) != parent) return null;
 
             LocalGroup group = CreateLocked(SliceGroup.CreateOptions(parent.Options), parent);
+            group.OwnersLoadTimeout = parent.OwnersLoadTimeout;
             _lastDeclaredAt[group] = _node.Time.Now;
             PublishLocked([.. All, group]);
             return group;
@@ -511,7 +514,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (LocalGroup group in All)
         {
             UpdateReplicaCountsLocked(group);
-            group.OwnersLoadTimeout = _directory.GetLoadTimeout(group.Name);
+            group.OwnersLoadTimeout = _directory.GetLoadTimeout((group.Parent ?? group).Name);
             if (TryMarkForClientsLocked(group)) PublishLocked(All);
         }
 
@@ -631,7 +634,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     private GroupAnnouncement CreateAnnouncement(ulong sequence, IEnumerable<LocalGroup> groups)
     {
-        var definitions = groups.Take(GroupAnnouncement.MaxGroups).ToDictionary(
+        var definitions = groups.Where(group => group.Parent is null).Take(GroupAnnouncement.MaxGroups).ToDictionary(
             group => group.Name,
             group => GroupSettings.ToDefinition(group.Options, _declared.ContainsKey(group.Name)) with
             {

@@ -30,6 +30,7 @@ internal static class GroupUpdater
 
         options.Loader = configured.Loader;
         options.SliceLoader = configured.SliceLoader;
+        options.ReportsProgress = configured.ReportsProgress;
         options.OriginName = configured.OriginName;
         options.OriginVersion = configured.OriginVersion;
         options.CopyReplicaCountFrom(configured);

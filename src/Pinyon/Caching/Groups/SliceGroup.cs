@@ -27,7 +27,7 @@ internal static class SliceGroup
         Loader = parent.SliceLoader,
         LoadScheduler = parent.LoadScheduler,
         HasLoaderElsewhere = true,
-        OriginName = parent.OriginName,
+        ReportsProgress = parent.ReportsProgress,
         ExplicitLoadTimeout = parent.ExplicitLoadTimeout,
         MaxConcurrentLoads = Math.Max(parent.MaxConcurrentLoads / LoadsDivisor, 1),
         ReplicaCount = 0,

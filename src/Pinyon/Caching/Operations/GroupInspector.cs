@@ -94,7 +94,7 @@ internal sealed class GroupInspector(
         return result with { Detail = Describe(usage, key, entry, attributes.Tags.Span), NearCacheMilliseconds = 0 };
     }
 
-    // A file's length can exceed that field of the result, so the result has the description, without the head.
+    // A file can be too long for KeyUsage.Length, so the result's value is the description, without the file's head.
     private byte[] ReadDescription(in CacheKey key)
     {
         var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);

@@ -32,6 +32,7 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
     private bool _hasOwnerStalled;
 
     private int _answered;
+    private uint _longestTimeout;
     private PermitLoan? _loan;
 
     /// <summary>Marks a request as one that a loader of the same group waits for.</summary>
@@ -88,6 +89,11 @@ internal sealed class LoadRepeater(RoutedRequest call, ViewPublisher views, Time
         int answered = call.Outcomes.Count(IsAnswered);
         if (answered > _answered) _first = _first.Restart();
         _answered = answered;
+
+        // An owner extends the timeout while its origin keeps sending, and a new owner then needs the time again.
+        uint timeout = call.Outcomes.Max(each => (each.Result.Detail as RunningLoad)?.TimeoutMilliseconds ?? 0);
+        if (_longestTimeout > 0 && timeout > _longestTimeout) _first = _first.Restart();
+        _longestTimeout = Math.Max(timeout, _longestTimeout);
 
         call.View = views.Current;
         bool hasPrivateLoads = false;

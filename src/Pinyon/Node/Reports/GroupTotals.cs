@@ -72,9 +72,14 @@ internal readonly record struct GroupTotals
 
     public static GroupTotals Sum(IEnumerable<GroupTotals> parts) => parts.Aggregate(default(GroupTotals), Add);
 
-    /// <summary>Adds the memory and the evictions of the slices of the group's files.</summary>
-    public GroupTotals WithSlices(in GroupStatistics slices) =>
-        this with { UsedBytes = UsedBytes + From(slices).UsedBytes, Evictions = Evictions + slices.Evictions };
+    /// <summary>Adds the memory, the evictions and the loads of the slices of the group's files.</summary>
+    public GroupTotals WithSlices(in GroupStatistics slices) => this with
+    {
+        UsedBytes = UsedBytes + From(slices).UsedBytes,
+        Evictions = Evictions + slices.Evictions,
+        Loads = Loads + slices.LoadsDeduplicated,
+        LoadErrors = LoadErrors + slices.LocalLoadErrors,
+    };
 
     private static GroupTotals Add(GroupTotals left, GroupTotals right) => new()
     {

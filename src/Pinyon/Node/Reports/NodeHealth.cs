@@ -153,7 +153,8 @@ internal sealed class NodeHealth(
             if (group.OriginState is not { Fault: not OriginFault.Slow } origin) continue;
             if (group.Parent?.OriginState is { Fault: not OriginFault.Slow }) continue;
             if (!quotesLoaders) origin = origin with { Reason = "" };
-            yield return OriginJudge.Describe((group.Parent ?? group).Name, group.Options.OriginName, origin);
+            LocalGroup named = group.Parent ?? group;
+            yield return OriginJudge.Describe(named.Name, named.Options.OriginName, origin);
         }
 
         if (groups.Problem is { } settings) yield return new(HealthProblem.Groups, settings);
