@@ -61,6 +61,22 @@ internal sealed class NodeException : CommandException
     public static NodeException FromInvalidResponse(string address) =>
         new(ExitCode.Failed, $"The response of {address} is not in the format of Pinyon's REST API.", AddressHint);
 
+    /// <summary>Describes a connection error in the body of a file, for which the node cannot send a reason.</summary>
+    public static NodeException FromAbortedDownload(long received, long length, TimeSpan timeout, Exception exception)
+    {
+        string message = $"The download broke off after {Quantity.FormatSize(received)} of "
+            + $"{Quantity.FormatSize(length)}";
+        return exception is OperationCanceledException
+            ? new NodeException(
+                ExitCode.Unavailable,
+                $"{message}, because nothing arrived for {Quantity.FormatDuration(timeout)}.",
+                "If the origin is slow, set a longer --timeout.")
+            : new NodeException(
+                ExitCode.Unavailable,
+                $"{message}.",
+                "The file has changed, its origin or the node has failed, or --no-load has met a missing slice.");
+    }
+
     /// <summary>Describes an exception for which <see cref="IsConnectionError"/> is true.</summary>
     public static NodeException FromConnectionError(string address, TimeSpan timeout, Exception exception)
     {

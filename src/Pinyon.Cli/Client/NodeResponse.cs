@@ -6,10 +6,12 @@ namespace Pinyon.Cli.Client;
 /// <summary>A response whose body has not been read yet.</summary>
 internal sealed class NodeResponse(NodeClient client, HttpResponseMessage message, RequestTimer timer) : IDisposable
 {
-    /// <summary>The size limit of a body that is read into memory. No value is larger.</summary>
+    /// <summary>The size limit of a body that is read into memory. Only a file can be larger.</summary>
     public const int MaxBufferedBytes = 64 << 20;
 
     private const int CopyBufferBytes = 64 << 10;
+
+    private long _receivedBytes;
 
     /// <summary>The entry's version, or null if the response has no ETag.</summary>
     public string? Version => GetHeader("ETag")?.Trim('"');
@@ -22,6 +24,9 @@ internal sealed class NodeResponse(NodeClient client, HttpResponseMessage messag
 
     /// <summary>Whether the value is private, or has expired. An expired value has one millisecond left.</summary>
     public bool MayBeUncached => TimeToLive <= 1 || message.Headers.CacheControl is { NoStore: true };
+
+    /// <summary>Whether the value is too large for one entry, so that it can have any size.</summary>
+    public bool IsFile => GetHeader(RestHeaders.Type) is RestHeaders.FileType;
 
     /// <summary>The cursor of a scan's next page, or null.</summary>
     public string? NextCursor => GetHeader(RestHeaders.NextCursor) is { } text ? Uri.UnescapeDataString(text) : null;
@@ -73,12 +78,16 @@ internal sealed class NodeResponse(NodeClient client, HttpResponseMessage messag
         try
         {
             timer.Restart();
-            return await body.ReadAsync(buffer, timer.Token);
+            int count = await body.ReadAsync(buffer, timer.Token);
+            _receivedBytes += count;
+            return count;
         }
         catch (Exception exception) when (NodeException.IsConnectionError(exception))
         {
             timer.ThrowIfInterrupted();
-            throw NodeException.FromConnectionError(client.Address, client.Timeout, exception);
+            throw IsFile && Length is { } length
+                ? NodeException.FromAbortedDownload(_receivedBytes, length, client.Timeout, exception)
+                : NodeException.FromConnectionError(client.Address, client.Timeout, exception);
         }
         finally
         {

@@ -8,7 +8,7 @@ namespace Pinyon.Cli.Keys;
 
 /// <summary>
 /// <c>pinyon get</c>: prints a key's value. A pipe or file receives the unchanged bytes, and a terminal receives
-/// escaped text.
+/// escaped text. A value that is cached in slices is only streamed, because it may not fit into memory.
 /// </summary>
 internal sealed class GetCommand : KeyCommand
 {
@@ -44,6 +44,14 @@ internal sealed class GetCommand : KeyCommand
     private static async Task PrintAsync(CommandContext context, byte[] key, NodeResponse response)
     {
         Terminal terminal = context.Terminal;
+        if (response is { IsFile: true, Length: { } length } && (context.IsJson || terminal.IsOutputTerminal))
+        {
+            throw new CommandException(
+                ExitCode.Usage,
+                $"The key holds a file of {Quantity.FormatSize(length)}, which is too large for a terminal or JSON.",
+                "Redirect the output to a file or a pipe, without --json.");
+        }
+
         if (context.IsJson)
         {
             PrintJson(terminal, key, new BatchGetOutcome

@@ -74,7 +74,7 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
 
     private async Task<Failure?> TryVerifyAsync(byte[] key, CancellationToken cancellationToken)
     {
-        bool isCached = await IsServedWithoutLoadAsync(CreateRead(key), cancellationToken);
+        bool isCached = await IsServedWithoutLoadAsync(CreateRead(key), isWhole: true, cancellationToken);
         Count(sum => isCached ? sum with { Cached = sum.Cached + 1 } : sum with { Dropped = sum.Dropped + 1 });
         return null;
     }
@@ -91,9 +91,14 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
             await response.CopyToAsync(static _ => { });
             if (response.IsStale) return new Failure("The origin fails, so the cached value stays expired.", false);
 
-            bool isCached = !response.MayBeUncached || await IsServedWithoutLoadAsync(request, cancellationToken);
-            if (isCached) CountCached(key);
-            else Count(sum => sum with { Uncacheable = sum.Uncacheable + 1 });
+            if (response.MayBeUncached && !await IsServedWithoutLoadAsync(request, isWhole: false, cancellationToken))
+            {
+                Count(sum => sum with { Uncacheable = sum.Uncacheable + 1 });
+                return null;
+            }
+
+            if (response.IsFile && await TryDownloadAsync(request, cancellationToken) is { } failure) return failure;
+            CountCached(key);
         }
         catch (NodeException exception) when (exception.Status is RangeNotSatisfiable)
         {
@@ -110,18 +115,38 @@ internal sealed class KeyWarmer(NodeClient client, string group, WarmPacer pacer
     }
 
     // With stale-while-revalidate, even a value that has expired on arrival spares the clients the wait.
-    private async Task<bool> IsServedWithoutLoadAsync(NodeRequest read, CancellationToken cancellationToken)
+    private async Task<bool> IsServedWithoutLoadAsync(
+        NodeRequest read, bool isWhole, CancellationToken cancellationToken)
     {
+        NodeRequest request = read with { Path = read.Path.With("load", "false") };
         try
         {
-            using NodeResponse response =
-                await client.SendAsync(read with { Path = read.Path.With("load", "false") }, cancellationToken);
+            using NodeResponse response = await client.SendAsync(request, cancellationToken);
             await response.CopyToAsync(static _ => { });
-            return true;
+
+            // A file's first byte proves nothing about its slices. A missing one is a 404, or aborts the download.
+            return !(isWhole && response.IsFile) || await TryDownloadAsync(request, cancellationToken) is null;
         }
         catch (NodeException exception) when (exception is { Code: "key_not_found" } or { Status: RangeNotSatisfiable })
         {
             return exception.Status is RangeNotSatisfiable;
+        }
+    }
+
+    /// <summary>Repeats the read of a file's first byte for all its bytes, and discards them.</summary>
+    /// <returns>The failure if the download breaks off, or else null.</returns>
+    private async Task<Failure?> TryDownloadAsync(NodeRequest read, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using NodeResponse response = await client.SendAsync(read with { Range = null }, cancellationToken);
+            await response.CopyToAsync(static _ => { });
+            return null;
+        }
+        catch (NodeException exception) when (exception.Status is null)
+        {
+            // The node has just answered for this key. If it has failed since, the next key ends the command.
+            return new Failure(exception.Message, IsOverload: false);
         }
     }
 

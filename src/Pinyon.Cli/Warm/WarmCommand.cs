@@ -67,7 +67,7 @@ internal sealed class WarmCommand : CliCommand
         {
             string advice = await FindAdviceAsync(context, cancellationToken)
                 ?? "Set the group's override-cache-headers to on if it sends max-age=0 or no-cache, and to private or "
-                + "no-store if it sends that.";
+                + "no-store if it sends that. A directory's large files are never cached.";
             context.Terminal.Warn("The origin does not allow caching some values.", advice);
         }
 
