@@ -1,0 +1,3 @@
+namespace Pinyon.Cluster.Tests.Downloads;
+
+public sealed class NginxDownloadTests(DownloadCache<NginxOrigin> cache) : DownloadTests<NginxOrigin>(cache);
