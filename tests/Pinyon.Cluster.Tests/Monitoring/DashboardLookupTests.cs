@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Playwright;
+using Pinyon.Cluster.Tests.Downloads;
 using static Microsoft.Playwright.Assertions;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
@@ -147,6 +148,23 @@ public sealed class DashboardLookupTests(Chromium chromium) : IAsyncDisposable
         await Expect(page.Locator("#group option")).ToHaveTextAsync(["db3", "default"]);
         await page.LookUpAsync("db3", "pine");
         await Expect(page.Locator("#verdict")).ToContainTextAsync("pine is cached");
+    }
+
+    [Fact]
+    public async Task A_file_is_shown_with_its_size_and_can_be_removed()
+    {
+        await using var cache = new DownloadCache<NginxOrigin>();
+        await cache.PublishAsync("images", "truncate -s 5G pine.iso");
+        await cache.DownloadAsync(cache.Nodes[0], "images", "curl -qsSfI $URL/pine.iso");
+
+        IPage page = await chromium.OpenAsync($"{cache.Nodes[1].Http}ui/");
+        await page.LookUpAsync("files", "images/pine.iso");
+
+        await Expect(page.Locator("#verdict")).ToContainTextAsync("slices");
+        await Expect(page.Locator("#facts dd")).ToContainTextAsync(["file", "5 GB"]);
+        await page.Locator("#remove").ClickAsync();
+        await Expect(page.Locator("#verdict")).ToContainTextAsync("images/pine.iso is not cached. It was deleted");
+        chromium.Errors.ShouldBeEmpty();
     }
 
     private async Task<string> FindKeyOwnedByAsync(ServerNode node)

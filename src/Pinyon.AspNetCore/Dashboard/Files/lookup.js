@@ -115,7 +115,8 @@ function outcomeOf({ found, hot, stale, servedStale, cachedAsNotFound }) {
     return hot ? "is cached, and hot." : "is cached.";
 }
 
-function causeOf({ found, cachedAsNotFound, missCause, missingForMs }) {
+function causeOf({ found, type, cachedAsNotFound, missCause, missingForMs }) {
+    if (found && type === "file") return "It is a file, whose slices are loaded and evicted one by one.";
     if (found || cachedAsNotFound || !missCause) return "";
     const time = duration(Math.max(1, missingForMs / 1000));
     return missCause in REMOVALS
