@@ -68,6 +68,8 @@
       href: server/origins.md
     - name: Load from files, S3 and SQL
       href: server/files-and-sql.md
+    - name: Cache downloads and builds
+      href: server/downloads.md
     - name: HTTP
       href: server/http.md
     - name: HTTP errors, paths and collections

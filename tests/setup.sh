@@ -10,14 +10,13 @@ usage() {
 Usage: tests/setup.sh [integration | all | release | fuzz]
 
   integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, MySQL, SQLite, nginx,
-               Apache, SeaweedFS and clients (the default); PostgreSQL 18, MySQL
-               and SeaweedFS need micromamba
-  all          these, and Chromium, a C compiler, promtool, grpcurl, the Aspire
-               CLI, the test suite of Redis and frameworks that use Redis; needs
+               Apache, BusyBox, SeaweedFS, a C compiler, ccache and clients (the
+               default); PostgreSQL 18, MySQL and SeaweedFS need micromamba
+  all          these, and Chromium, Bazel, promtool, grpcurl, the Aspire CLI, the
+               test suite of Redis and frameworks that use Redis; needs
                micromamba and Node.js 26
-  release      those of "integration", and Chromium, a C compiler, Podman, Docker,
-               Helm, Compose, the Kubernetes API server, Wine and QEMU; needs
-               micromamba
+  release      those of "integration", and Chromium, Podman, Docker, Helm, Compose,
+               the Kubernetes API server, Wine and QEMU; needs micromamba
   fuzz         only AFL++, for tests/fuzz.sh
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
@@ -137,6 +136,17 @@ install_deployment_tools() {
         kubernetes-server=1.34.3
 }
 
+# Debian's Bazel is years old. That of conda-forge gets its own environment, which is not in the PATH of the tests, so
+# that its Java and OpenSSL do not hide those of the system.
+install_bazel() {
+    local prefix=$tools/bazel
+    [[ -x $prefix/bin/bazel ]] ||
+        micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge bazel=9.0.0 </dev/null
+    mkdir -p "$tools/bin"
+    printf '#!/usr/bin/env bash\nJAVA_HOME=%q exec %q "$@"\n' "$prefix/lib/jvm" "$prefix/bin/bazel" >"$tools/bin/bazel"
+    chmod +x "$tools/bin/bazel"
+}
+
 # Debian's redis-py has no RESP3, and its Django has no Redis backend. Both get their own environment, which is not in
 # the PATH of the tests, so that its Python does not hide that of the system. The environment records its package list,
 # and is updated when the list changes.
@@ -172,8 +182,9 @@ install_emulators() {
 }
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
-    sqlite3 postgresql pgbouncer mariadb-server-core mariadb-client-core nginx apache2-bin)
-slow_packages=(chromium gcc libc6-dev zlib1g-dev iptables)
+    sqlite3 postgresql pgbouncer mariadb-server-core mariadb-client-core nginx apache2-bin busybox-static gcc ccache
+    python3-pip)
+slow_packages=(chromium libc6-dev zlib1g-dev iptables)
 case ${1-integration} in
     integration)
         install_packages "${packages[@]}"
@@ -188,6 +199,7 @@ case ${1-integration} in
         unpack_redis_suite
         install_from_conda grpcurl grpcurl=1.9.3
         install_python_clients
+        install_bazel
         npm install --no-save
         [[ -x $tools/bin/aspire ]] || dotnet tool install Aspire.Cli --version 17.0.0 --tool-path "$tools/bin"
         ;;
