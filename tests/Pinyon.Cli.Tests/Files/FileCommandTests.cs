@@ -1,33 +1,67 @@
+using System.Collections.Concurrent;
 using System.Text;
 using System.Text.Json.Nodes;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
+using Microsoft.Net.Http.Headers;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Cli.Tests.Files;
 
 /// <summary>How the commands treat a value that the server caches in slices.</summary>
-public sealed class FileCommandTests(FileDeployment web) : IClassFixture<FileDeployment>
+public sealed class FileCommandTests : IClassFixture<FileDeployment>
 {
-    private const int FileLength = FileDeployment.FileLength;
+    private const long HugeLength = 5L << 30;
 
-    private readonly TestCli _cli = new(web.Server.Address) { Variables = { ["PINYON_GROUP"] = "files" } };
+    /// <summary>A file with several slices and a partial one.</summary>
+    private static readonly VerifiedFile Image = new((3 << 20) + 1);
+
+    private readonly FileDeployment _web;
+    private readonly TestCli _cli;
+    private readonly string _key = $"{Guid.NewGuid()}.iso";
+
+    /// <summary>The ranges of this test's file that the server has requested.</summary>
+    private readonly ConcurrentQueue<RangeItemHeaderValue> _ranges = new();
+
+    private bool _isPrivate;
+
+    /// <summary>The position from which this test's file has another ETag.</summary>
+    private long _changePosition = long.MaxValue;
+
+    public FileCommandTests(FileDeployment web)
+    {
+        _web = web;
+        _cli = new TestCli(web.Server.Address)
+        {
+            Variables = { ["PINYON_GROUP"] = "files" },
+            Input = Encoding.UTF8.GetBytes(_key),
+        };
+        web.Origin.Files[_key] = Image;
+        web.Origin.Files["small"] = new VerifiedFile(Length: 3);
+        web.Origin.BeforeBody = PrepareResponseAsync;
+    }
+
+    private long RequestedBytes => _ranges.Sum(range => range.To!.Value + 1 - range.From!.Value);
 
     [Fact]
     public async Task Get_writes_all_bytes_of_a_file()
     {
-        CliResult result = await _cli.RunAsync("get", "whole");
+        CliResult result = await _cli.RunAsync("get", _key);
 
         result.ShouldSucceed();
-        result.OutputBytes.SequenceEqual(FileDeployment.GetBytes(0, FileLength)).ShouldBeTrue();
+        result.OutputBytes.SequenceEqual(Image.ReadAll()).ShouldBeTrue();
     }
 
     [Theory]
-    [InlineData("huge", "5GB")]
-    [InlineData("refused", "3MB")]
-    public async Task Get_refuses_a_file_for_JSON_and_for_a_terminal(string key, string size)
+    [InlineData(HugeLength, "5GB")]
+    [InlineData(3L << 20, "3MB")]
+    public async Task Get_refuses_a_file_for_JSON_and_for_a_terminal(long length, string size)
     {
-        CliResult json = await _cli.RunAsync("get", key, "--json");
+        _web.Origin.Files[_key] = new VerifiedFile(length);
+
+        CliResult json = await _cli.RunAsync("get", _key, "--json");
         _cli.IsTerminal = true;
-        CliResult terminal = await _cli.RunAsync("get", key);
+        CliResult terminal = await _cli.RunAsync("get", _key);
 
         foreach (CliResult result in (CliResult[])[json, terminal])
         {
@@ -39,11 +73,13 @@ public sealed class FileCommandTests(FileDeployment web) : IClassFixture<FileDep
     [Fact]
     public async Task Get_fails_if_the_download_breaks_off()
     {
-        CliResult result = await _cli.RunAsync("get", "changing");
+        _changePosition = 2 << 20;
+
+        CliResult result = await _cli.RunAsync("get", _key);
 
         result.ExitCode.ShouldBe(ExitCode.Unavailable, result.Error);
         result.Error.ShouldContain("of 3MB");
-        result.OutputBytes.Length.ShouldBeLessThan(FileLength);
+        result.OutputBytes.LongLength.ShouldBeLessThanOrEqualTo(_changePosition);
     }
 
     [Theory]
@@ -68,39 +104,38 @@ public sealed class FileCommandTests(FileDeployment web) : IClassFixture<FileDep
     [Fact]
     public async Task Warm_loads_each_slice_once()
     {
-        _cli.Input = "warmed"u8.ToArray();
-
         (await _cli.RunAsync("warm")).ShouldSucceed().ShouldStartWith("Cached 1 of 1 key");
 
-        (await _cli.RunAsync("get", "warmed", "--no-load")).OutputBytes.Length.ShouldBe(FileLength);
-        web.RequestedBytes["warmed"].ShouldBeInRange(FileLength, FileLength + (64 << 10));
+        (await _cli.RunAsync("get", _key, "--no-load")).OutputBytes.LongLength.ShouldBe(Image.Length);
+        RequestedBytes.ShouldBeInRange(Image.Length, Image.Length + (64 << 10));
     }
 
     [Fact]
     public async Task Warm_counts_an_aborted_download_as_a_failure_and_continues()
     {
-        _cli.Input = "changing-warmed\nsmall"u8.ToArray();
+        _changePosition = 2 << 20;
+        _cli.Input = Encoding.UTF8.GetBytes($"{_key}\nsmall");
 
         JsonNode summary = await WarmWithProblemsAsync(_cli);
 
         ((int)summary["cached"]!, (int)summary["failed"]!).ShouldBe((1, 1));
-        ((string)summary["firstFailure"]!).ShouldStartWith("'changing-warmed': ");
+        ((string)summary["firstFailure"]!).ShouldStartWith($"'{_key}': ");
     }
 
     [Fact]
     public async Task Warm_does_not_download_a_file_that_may_not_be_cached()
     {
-        _cli.Input = "private"u8.ToArray();
+        _isPrivate = true;
 
         ((int)(await WarmWithProblemsAsync(_cli))["uncacheable"]!).ShouldBe(1);
 
-        web.RequestedBytes["private"].ShouldBeLessThan(64 << 10);
+        RequestedBytes.ShouldBeLessThan(64 << 10);
     }
 
     [Theory]
-    [InlineData("lost-first", "bytes=-1")]
-    [InlineData("lost-later", "bytes=0-99999")]
-    public async Task Warm_notices_at_the_end_that_a_slice_is_missing_and_does_not_load_it(string key, string kept)
+    [InlineData("bytes=-1")]
+    [InlineData("bytes=0-99999")]
+    public async Task Warm_notices_at_the_end_that_a_slice_is_missing_and_does_not_load_it(string kept)
     {
         using var http = new HttpMessageInvoker(new SocketsHttpHandler { UseProxy = false });
         long? requestedBefore = null;
@@ -108,33 +143,34 @@ public sealed class FileCommandTests(FileDeployment web) : IClassFixture<FileDep
         {
             if (request.RequestUri!.Query.Contains("load=false") && requestedBefore is null)
             {
-                await KeepOneSliceAsync(key, kept, cancellationToken);
-                requestedBefore = web.RequestedBytes[key];
+                await KeepOneSliceAsync(kept, cancellationToken);
+                requestedBefore = RequestedBytes;
             }
 
             return await http.SendAsync(request, cancellationToken);
         })
         {
-            Variables = { ["PINYON_NODE"] = web.Server.Address, ["PINYON_GROUP"] = "files" },
-            Input = Encoding.UTF8.GetBytes(key),
+            Variables = { ["PINYON_NODE"] = _web.Server.Address, ["PINYON_GROUP"] = "files" },
+            Input = _cli.Input,
         };
 
         JsonNode summary = await WarmWithProblemsAsync(cli);
 
         ((int)summary["cached"]!, (int)summary["dropped"]!).ShouldBe((0, 1));
-        requestedBefore.ShouldBe(web.RequestedBytes[key]);
+        requestedBefore.ShouldBe(RequestedBytes);
     }
 
     [Fact]
     public async Task Explain_shows_the_type_and_size_of_a_file()
     {
-        await LoadAsync("files/keys/huge", "bytes=0-0", TestContext.Current.CancellationToken);
+        _web.Origin.Files[_key] = new VerifiedFile(HugeLength);
+        await LoadAsync("bytes=0-0", TestContext.Current.CancellationToken);
 
-        string text = (await _cli.RunAsync("explain", "huge")).ShouldSucceed();
-        JsonNode json = JsonNode.Parse((await _cli.RunAsync("explain", "huge", "--json")).ShouldSucceed())!;
+        string text = (await _cli.RunAsync("explain", _key)).ShouldSucceed();
+        JsonNode json = JsonNode.Parse((await _cli.RunAsync("explain", _key, "--json")).ShouldSucceed())!;
 
         text.ShouldMatch(@"Type +file\nSize +5GB\n");
-        ((string)json["type"]!, (long)json["length"]!).ShouldBe(("file", 5L << 30));
+        ((string)json["type"]!, (long)json["length"]!).ShouldBe(("file", HugeLength));
     }
 
     [Fact]
@@ -142,13 +178,13 @@ public sealed class FileCommandTests(FileDeployment web) : IClassFixture<FileDep
     {
         await using TestServer empty = await TestServer.StartAsync("--groups", "files,dumped");
         _cli.Variables.Remove("PINYON_GROUP");
-        (await _cli.RunAsync("get", "file", "--group", "dumped")).ShouldSucceed();
+        (await _cli.RunAsync("get", _key, "--group", "dumped")).ShouldSucceed();
         (await _cli.RunAsync("get", "small", "--group", "dumped")).ShouldSucceed();
 
         string listed = (await _cli.RunAsync("scan", "--group", "dumped")).ShouldSucceed();
         CliResult dump = await _cli.RunAsync("dump", "-");
 
-        listed.Split('\n', StringSplitOptions.RemoveEmptyEntries).ShouldBe(["file", "small"], ignoreOrder: true);
+        listed.Split('\n', StringSplitOptions.RemoveEmptyEntries).ShouldBe([_key, "small"], ignoreOrder: true);
         dump.ShouldSucceed();
         var loading = new TestCli(empty.Address) { Input = dump.OutputBytes };
         (await loading.RunAsync("load", "-")).ShouldSucceed();
@@ -162,19 +198,32 @@ public sealed class FileCommandTests(FileDeployment web) : IClassFixture<FileDep
         return JsonNode.Parse(result.Output)!;
     }
 
-    private async Task KeepOneSliceAsync(string key, string range, CancellationToken cancellationToken)
+    private Task PrepareResponseAsync(HttpContext context)
     {
-        using HttpResponseMessage removal =
-            await web.Server.Http.DeleteAsync($"/v1/groups/files/keys/{key}", cancellationToken);
-        removal.EnsureSuccessStatusCode();
-        await LoadAsync($"files/keys/{key}", range, cancellationToken);
+        if (context.Request.Path != $"/{_key}") return Task.CompletedTask;
+        if (_isPrivate) context.Response.Headers.CacheControl = "private";
+        if (context.Request.GetTypedHeaders().Range?.Ranges.Single() is { } range)
+        {
+            _ranges.Enqueue(range);
+            if (range.From >= _changePosition) context.Response.Headers.ETag = "\"changed\"";
+        }
+
+        return Task.CompletedTask;
     }
 
-    private async Task LoadAsync(string path, string range, CancellationToken cancellationToken)
+    private async Task KeepOneSliceAsync(string range, CancellationToken cancellationToken)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, $"/v1/groups/{path}");
+        using HttpResponseMessage removal =
+            await _web.Server.Http.DeleteAsync($"/v1/groups/files/keys/{_key}", cancellationToken);
+        removal.EnsureSuccessStatusCode();
+        await LoadAsync(range, cancellationToken);
+    }
+
+    private async Task LoadAsync(string range, CancellationToken cancellationToken)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Get, $"/v1/groups/files/keys/{_key}");
         request.Headers.Add("Range", range);
-        using HttpResponseMessage response = await web.Server.Http.SendAsync(request, cancellationToken);
+        using HttpResponseMessage response = await _web.Server.Http.SendAsync(request, cancellationToken);
         response.EnsureSuccessStatusCode();
     }
 

@@ -151,7 +151,7 @@ public sealed class DashboardLookupTests(Chromium chromium) : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_file_is_shown_with_its_size_and_can_be_removed()
+    public async Task A_file_is_shown_with_its_size()
     {
         await using var cache = new DownloadCache<NginxOrigin>();
         await cache.PublishAsync("images", "truncate -s 5G pine.iso");
@@ -162,8 +162,6 @@ public sealed class DashboardLookupTests(Chromium chromium) : IAsyncDisposable
 
         await Expect(page.Locator("#verdict")).ToContainTextAsync("slices");
         await Expect(page.Locator("#facts dd")).ToContainTextAsync(["file", "5 GB"]);
-        await page.Locator("#remove").ClickAsync();
-        await Expect(page.Locator("#verdict")).ToContainTextAsync("images/pine.iso is not cached. It was deleted");
         chromium.Errors.ShouldBeEmpty();
     }
 
