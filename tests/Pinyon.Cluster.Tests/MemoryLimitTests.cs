@@ -77,7 +77,7 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
         {
             await cluster.SettledAsync();
             await ReadHotKeysAsync(cluster);
-            Task slow = Task.WhenAll(Enumerable.Range(0, 100).Select(i => ReadAsync(cluster, i, 3 << 19, pause: 200)));
+            var slow = Task.WhenAll(Enumerable.Range(0, 100).Select(i => ReadAsync(cluster, i, 3 << 19, pause: 200)));
             await ReadAsync(cluster, reader: 100, length: 20 << 20, pause: 0);
             while (!slow.IsCompleted) await ReadHotKeysAsync(cluster);
             await slow;

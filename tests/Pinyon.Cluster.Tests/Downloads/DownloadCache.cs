@@ -5,11 +5,11 @@ public sealed class DownloadCache<TOrigin> : IAsyncDisposable
     where TOrigin : IDownloadOrigin, new()
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-downloads-");
-    private readonly LocalCluster _cluster = LocalCluster.WithFreePorts(3);
     private readonly TOrigin _origin = new();
+    private LocalCluster? _cluster;
     private Task? _start;
 
-    internal IReadOnlyList<ServerNode> Nodes => _cluster.Nodes;
+    internal IReadOnlyList<ServerNode> Nodes => _cluster!.Nodes;
 
     /// <summary>Runs a script that creates files in a new folder, and publishes them under the folder's name.</summary>
     public async Task PublishAsync(string folder, string script)
@@ -35,17 +35,17 @@ public sealed class DownloadCache<TOrigin> : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _cluster.DisposeAsync();
+        if (_cluster is not null) await _cluster.DisposeAsync();
         await _origin.DisposeAsync();
         _directory.Delete(recursive: true);
     }
 
-    private static async Task<string> RunAsync(DirectoryInfo directory, string[] variables, string script)
+    private async Task<string> RunAsync(DirectoryInfo directory, string[] variables, string script)
     {
         // If a command hangs, "timeout" stops the whole pipeline.
         await using var shell = RunningProcess.Start("timeout", [
-            "--signal=KILL", "480", "env", "--chdir", directory.FullName, "no_proxy=127.0.0.1", .. variables,
-            "bash", "-e", "-o", "pipefail", "-c", script,
+            "--signal=KILL", "480", .. Nodes[0].Host?.Prefix ?? [], "env", "--chdir", directory.FullName,
+            "no_proxy=127.0.0.1", .. variables, "bash", "-e", "-o", "pipefail", "-c", script,
         ]);
         shell.WaitTimeout = TimeSpan.FromMinutes(9);
         (await shell.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0, $"{script}\n---\n{shell.Output}");
@@ -55,7 +55,7 @@ public sealed class DownloadCache<TOrigin> : IAsyncDisposable
     private async Task StartAsync()
     {
         string origin = await _origin.StartAsync(_directory.CreateSubdirectory("origin"));
-        foreach (ServerNode node in Nodes) node.Variables = _origin.Variables;
+        _cluster = new LocalCluster([.. Enumerable.Range(1, 3).Select(i => _origin.CreateNode($"node{i}"))]);
         await Task.WhenAll(
             Nodes.Select(node => node.StartAsync(Nodes, "--memory", "64MB", "--groups", $"files={origin};ttl=1h")));
         await _cluster.SettledAsync();

@@ -8,8 +8,6 @@ public sealed class NginxOrigin : IDownloadOrigin
     private string _root = "";
     private RunningProcess? _nginx;
 
-    public string[] Variables => [];
-
     public async Task<string> StartAsync(DirectoryInfo directory)
     {
         string nginx = Tier.RequireProgram("/usr/sbin/nginx");

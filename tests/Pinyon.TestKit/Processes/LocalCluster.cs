@@ -12,7 +12,7 @@ internal sealed class LocalCluster : IAsyncDisposable
 
     private readonly HttpClient _client;
 
-    private LocalCluster(IReadOnlyList<ServerNode> nodes)
+    public LocalCluster(IReadOnlyList<ServerNode> nodes)
     {
         Nodes = nodes;
         _client = new HttpClient(NodeConnections.To(nodes));

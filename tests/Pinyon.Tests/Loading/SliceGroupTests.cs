@@ -59,6 +59,17 @@ public sealed class SliceGroupTests
     });
 
     [Fact]
+    public void An_expired_description_can_be_revalidated_for_longer_than_a_value() => Run("a", async cluster =>
+    {
+        await cluster.On('a').Api.OpenValueOrFileAsync("f", load: true, start: 0, default);
+
+        await cluster.PassAsync(800_000);
+
+        CacheEntry? entry = await cluster.On('a').Api.OpenValueOrFileAsync("f", load: true, start: 0, default);
+        (entry!.Value.Status, entry.Value.Type).ShouldBe((CacheEntryStatus.Revalidated, EntryType.File));
+    });
+
+    [Fact]
     public void Slices_do_not_raise_the_guarantee_of_their_group() => Run("a", async cluster =>
     {
         cluster['a'].Api.Groups.Declare(new GroupOptions { Name = "other" });
@@ -133,7 +144,9 @@ public sealed class SliceGroupTests
     {
         GroupOptions group = ChangingCluster.Group();
         byte[] description = new FileDescription(1L << 40, Version: 1) { SliceLength = SliceLength }.Encode();
-        group.Loader = (_, _, _) => Count(LoadResult.Found(description) with { Type = EntryType.File });
+        LoadResult file = LoadResult.Found(description) with { Type = EntryType.File, Validator = "1" };
+        group.TimeToLive = TimeSpan.FromMinutes(3);
+        group.Loader = (_, context, _) => Count(context.Validator is null ? file : LoadResult.NotModified);
         group.SliceLoader = (_, _, _) => Count(LoadResult.Found(new byte[SliceLength]));
         group.LoadScheduler = new ImmediateScheduler();
         ChangingCluster.Run(nodes, group, test);

@@ -35,7 +35,7 @@ internal sealed record KeyReport
     [Description("Whether the owner has cached that the origin has no value for the key.")]
     public bool CachedAsNotFound { get; init; }
 
-    [Description("The data type of the entry: string, hash, set, zset or list.")]
+    [Description("The data type of the entry: string, hash, set, zset, list or file.")]
     public string? Type { get; init; }
 
     [Description("The size of the stored value in bytes.")]

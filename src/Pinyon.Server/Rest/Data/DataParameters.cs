@@ -89,7 +89,8 @@ internal static class DataParameters
         "Cache-Status", "If the group has an origin: whether the value was a hit, loaded, or stale (RFC 9211).");
 
     public static readonly RestParameter ExportedType = RestParameter.Header(
-        RestHeaders.Type, "hash, set, zset or list, if the body is the item sequence of a collection.");
+        RestHeaders.Type,
+        "hash, set, zset or list, if the body is the item sequence of a collection, or file for a value in slices.");
 
     public static readonly RestParameter NextCursor = RestParameter.Header(
         RestHeaders.NextCursor, "The cursor of the next page, percent-encoded. Absent on the last page.");

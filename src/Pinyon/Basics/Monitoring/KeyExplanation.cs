@@ -56,7 +56,8 @@ public sealed record KeyExplanation
     public TimeSpan? MissingFor { get; init; }
 
     /// <summary>
-    /// The entry's data type: <c>string</c> for plain bytes, or <c>hash</c>, <c>set</c>, <c>zset</c> or <c>list</c>.
+    /// The entry's data type: <c>string</c> for plain bytes, <c>file</c> for a server's value in slices, or
+    /// <c>hash</c>, <c>set</c>, <c>zset</c> or <c>list</c>.
     /// Null if there is no entry.
     /// </summary>
     public string? Type { get; init; }

@@ -27,7 +27,7 @@ internal readonly ref struct EntryPrefix
     //
     // The store removes the entry at its own expiration time. That is later than "expires at" by the sum of the
     // stale-while-revalidate period, the stale-if-error period and, if the entry has a validator,
-    // ExpirationPolicy.RevalidationPeriod. Each period starts at "expires at"; the sum only saves a field. A purged
+    // ExpirationPolicy.GetRevalidationPeriod. Each period starts at "expires at"; the sum only saves a field. A purged
     // entry has no validator, but stays for the lifetime of a tombstone, so that no older copy can replace it.
 
     /// <summary>The size of a prefix without load section, content type and tags, in bytes.</summary>
@@ -190,7 +190,7 @@ internal readonly ref struct EntryPrefix
     public long GetStaleIfError(long removeAt)
     {
         if (RefreshAt == 0) return 0;
-        long unserved = Validator.IsEmpty ? 0 : ExpirationPolicy.RevalidationPeriod;
+        long unserved = Validator.IsEmpty ? 0 : ExpirationPolicy.GetRevalidationPeriod(Type);
         if (IsPurged) unserved = ExpirationPolicy.TombstoneLifetime;
         return Math.Max(0, removeAt - ExpiresAt - StaleWhileRevalidate - unserved);
     }

@@ -21,11 +21,6 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     /// <summary>The time for which a tombstone records that an entry was removed, in milliseconds.</summary>
     public const long TombstoneLifetime = 600_000;
 
-    /// <summary>
-    /// The time for which an entry with a validator is retained after it may no longer be served, in milliseconds.
-    /// </summary>
-    public const long RevalidationPeriod = 600_000;
-
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
     private volatile Defaults _defaults = new(options);
 
@@ -36,6 +31,13 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
 
     /// <summary>Whether the strings that callers set get <see cref="GetReloadPolicyOfSet"/>.</summary>
     public bool ReloadsSets => _defaults.ReloadsSets;
+
+    /// <summary>
+    /// Returns for how many milliseconds an entry with a validator is retained after it may no longer be served. The
+    /// description of a file stays for a week, because its slices are lost with it.
+    /// </summary>
+    public static long GetRevalidationPeriod(EntryType type) =>
+        type is EntryType.File ? 7 * TimeSpan.MillisecondsPerDay : 10 * TimeSpan.MillisecondsPerMinute;
 
     /// <summary>Adopts the times of changed options, for the entries that are written next.</summary>
     public void SetDefaults(GroupOptions changed) => _defaults = new(changed);

@@ -29,7 +29,8 @@ internal sealed class LoadedEntry
 
         bool isExpired = result.TimeToLive == TimeSpan.Zero;
         long staleIfError = result.StaleIfError is { } own ? TimeMath.ToMilliseconds(own) : times.StaleIfError;
-        long retention = staleIfError + (result.Validator is null ? 0 : ExpirationPolicy.RevalidationPeriod);
+        long revalidation = result.Validator is null ? 0 : ExpirationPolicy.GetRevalidationPeriod(result.Type);
+        long retention = staleIfError + revalidation;
         Value = new CacheValue(result.Bytes, result.Flags)
         {
             ContentType = result.ContentType,

@@ -47,9 +47,9 @@ internal static class PeerResultMapper
     /// Replaces the descriptions of files by errors or misses, for a node of protocol 4, which would reject the whole
     /// reply.
     /// </summary>
-    public static void HideFiles(Span<PeerResult> results, PeerOperation operation)
+    public static void HideFiles(PeerResult[] results, PeerOperation operation)
     {
-        foreach (ref PeerResult result in results)
+        foreach (ref PeerResult result in results.AsSpan())
         {
             if (result.Type is not EntryType.File) continue;
             result = ToResult(operation is PeerOperation.Load

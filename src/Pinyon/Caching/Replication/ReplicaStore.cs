@@ -225,9 +225,9 @@ internal sealed class ReplicaStore(
     }
 
     /// <summary>Replaces the descriptions of files by removals, for a member of protocol 4, which rejects them.</summary>
-    public void OmitFiles(Span<PeerItem> items)
+    public void OmitFiles(PeerItem[] items)
     {
-        foreach (ref PeerItem item in items)
+        foreach (ref PeerItem item in items.AsSpan())
         {
             if (item.Type is EntryType.File) item = CreateRemovalItem(new ReplicaWrite(item.Key, item.State!.Version));
         }
