@@ -66,8 +66,10 @@
   items:
     - name: Load from a web service
       href: server/origins.md
-    - name: Load from files and SQL
+    - name: Load from files, S3 and SQL
       href: server/files-and-sql.md
+    - name: Cache downloads and builds
+      href: server/downloads.md
     - name: HTTP
       href: server/http.md
     - name: HTTP errors, paths and collections

@@ -2,7 +2,9 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Configuration;
+using Pinyon.Server.Files;
 using Pinyon.Server.Loaders;
+using Pinyon.Server.Loaders.S3;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
@@ -10,16 +12,16 @@ using static Pinyon.AspNetCore.Configuration.ValueParsers;
 namespace Pinyon.Server.Configuration;
 
 /// <summary>
-/// A cache group from the server's configuration, and the origin (a web server, directory or database) from which it
-/// loads missing keys.
+/// A cache group from the server's configuration, and the origin (a web server, bucket, directory or database) from
+/// which it loads missing keys.
 /// </summary>
 /// <remarks>
 /// Error messages never quote a value that may contain a password, because a user may paste one into the wrong option.
 /// </remarks>
 internal sealed class ConfiguredGroup
 {
-    public const string OriginForm =
-        $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
+    public const string OriginForm = "file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb, "
+        + $"{S3OriginReader.ExpectedFormat} or {OriginUrlTemplate.ExpectedFormat}";
 
     public const long DefaultMaxValueBytes = 16 << 20;
 
@@ -44,6 +46,9 @@ internal sealed class ConfiguredGroup
     private KeyTemplate _keys = KeyTemplate.WholeKey;
     private SqlQuery? _query;
     private Secret? _connection;
+    private long _sliceThreshold = long.MaxValue;
+    private int _sliceLength = FileLimits.MinSliceLength;
+    private S3Bucket? _bucket;
 
     /// <summary>
     /// Reads the settings that describe a cache group's origin, such as <c>From</c> and <c>Query</c>, from the group's
@@ -72,8 +77,10 @@ internal sealed class ConfiguredGroup
         reader.Bind("ConnectionEnv", name => Secret.FromVariable(name, input, FindConnectionError), SetConnection);
         CheckKey = reader.TryRead("CheckKey", ParseCheckKey, out string? checkKey) ? checkKey : _keys.SampleKey;
         reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
+        reader.Bind("SliceThreshold", ParseSliceThreshold, bytes => _sliceThreshold = bytes);
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
-        if (isOriginValid) ValidateOrigin();
+        SettingNode[] bucketSettings = [.. S3OriginReader.Keys.Select(reader.Find).OfType<SettingNode>()];
+        if (isOriginValid) ValidateOrigin(bucketSettings);
 
         // Set a placeholder loader, so that validation accepts the options that require a loader. ServerGroups later
         // replaces the placeholder with the real loader.
@@ -131,10 +138,20 @@ internal sealed class ConfiguredGroup
         _ => 1,
     };
 
-    /// <summary>Lowers the default of <see cref="MaxValueBytes"/> to what the memory plan allows.</summary>
+    private bool HasExplicitValueSize => Reader.Find("MaxValueSize") is not null;
+
+    /// <summary>The sizes of files, or null if the explicit <see cref="MaxValueBytes"/> leaves none.</summary>
+    private FileLimits? Files => HasExplicitValueSize && _sliceThreshold >= MaxValueBytes
+        ? null
+        : new FileLimits(Math.Min(_sliceThreshold, MaxValueBytes), MaxFileBytes, _sliceLength);
+
+    private long MaxFileBytes => HasExplicitValueSize ? MaxValueBytes : long.MaxValue;
+
+    /// <summary>Lowers the default of <see cref="MaxValueBytes"/>, and the slices, to what the plan allows.</summary>
     public void LimitDefaultValueSize(MemoryPlan plan)
     {
-        if (Reader.Find("MaxValueSize") is not null) return;
+        _sliceLength = FileLimits.GetSliceLength(plan.EntryBytes);
+        if (HasExplicitValueSize) return;
         MaxValueBytes = Math.Min(MaxValueBytes, plan.MaxBodyBytes);
         if (Database is null) return;
 
@@ -148,7 +165,11 @@ internal sealed class ConfiguredGroup
     {
         if (Directory is { } root)
         {
-            return new FileLoader(root, MaxValueBytes, Options.LoadedTimeToLive, time) { HiddenFiles = _namedFiles };
+            return new FileLoader(root, MaxValueBytes, Options.LoadedTimeToLive, time)
+            {
+                HiddenFiles = _namedFiles,
+                LargeFiles = Files,
+            };
         }
 
         if (Database is not { } kind) return new HttpLoader(GetHttpOptions(), Options, log, time);
@@ -164,7 +185,9 @@ internal sealed class ConfiguredGroup
     {
         Headers = Array.ConvertAll(_headers, header => header.Resolve()),
         Authorities = CaFile is null ? null : ReadAuthorities(CaFile.Text),
+        Files = Files,
         Rules = _rules,
+        Bucket = _bucket,
     };
 
     private static X509Certificate2Collection ReadAuthorities(string pem)
@@ -188,6 +211,9 @@ internal sealed class ConfiguredGroup
 
     private static Parsed<long> ParseMaxValueSize(string text) =>
         InRange(text, Size, "1B", Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
+
+    private static Parsed<long> ParseSliceThreshold(string text) =>
+        InRange(text, Size, "64KB", Quantity.FormatSize(DefaultMaxValueBytes));
 
     private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
 
@@ -251,12 +277,21 @@ internal sealed class ConfiguredGroup
                 + "own, as in ?w={w}&h={h}, or write %7B and %7D for literal braces");
         }
 
-        // Without a key template, other words in braces are ordinary text, as long as the URL has {key}.
-        Origin = OriginUrlTemplate.TryParse(text, _keys);
+        string template = text;
+        if (text.TrimStart().StartsWith("s3:", StringComparison.OrdinalIgnoreCase))
+        {
+            Parsed<(S3Bucket, string)> s3 = S3OriginReader.Read(text, Reader);
+            if (!s3.IsValid) return Invalid(s3.Errors[0]);
+            (_bucket, template) = s3.Value;
+        }
+
+        // Without a key template, other words in braces are ordinary text, as long as a web server's URL has {key}.
+        Origin = OriginUrlTemplate.TryParse(template, _keys);
+        bool allowsWords = _keys == KeyTemplate.WholeKey && _bucket is null;
         string? unknown = KeyTemplate.Placeholder().Matches(text)
             .Select(placeholder => placeholder.Groups["name"].Value)
             .FirstOrDefault(name => !_keys.Names.Contains(name));
-        if (unknown is not null && (Origin is null || _keys != KeyTemplate.WholeKey))
+        if (unknown is not null && (Origin is null || !allowsWords))
         {
             return Invalid($"has {{{SecretRedactor.Redact(unknown)}}}, but key-template names no such part of the key");
         }
@@ -269,7 +304,7 @@ internal sealed class ConfiguredGroup
     }
 
     /// <summary>Reports the settings that the kind of origin lacks, or does not use. Does not connect to it.</summary>
-    private void ValidateOrigin()
+    private void ValidateOrigin(SettingNode[] bucketSettings)
     {
         bool isUrl = Reader.Find("From")?.Value?.Contains("://", StringComparison.Ordinal) is true;
         bool needsConnection = !isUrl && Database is DatabaseKind.Postgres or DatabaseKind.MySql;
@@ -283,6 +318,7 @@ internal sealed class ConfiguredGroup
         if (Database is not null && Reader.Find("Query") is null) Reader.Reject(Reader.Section, "needs a query");
         RejectUnless(Database is not null, "Query", "a database");
         RejectUnless(Database is not null || Origin is not null, "KeyTemplate", "a web server or a database");
+        RejectUnless(Directory is not null || Origin is not null, "SliceThreshold", "a web server or a directory");
         RejectUnless(Origin is not null, "Headers", "a web server");
         foreach (string key in ResponseRuleReader.GetUsedKeys(_rules))
         {
@@ -290,6 +326,15 @@ internal sealed class ConfiguredGroup
         }
 
         RejectUnless(Origin is { UsesTls: true }, nameof(CaFile), "an https:// URL");
+        foreach (SettingNode node in _bucket is null ? bucketSettings : [])
+        {
+            Reader.Reject(node, "needs an s3:// URL as the origin");
+        }
+
+        if (_bucket is not null && _headers.Any(header => header.ConflictsWithSignature))
+        {
+            Reader.Reject(Reader.Find("Headers")!, "cannot have Authorization or Host for an s3:// origin");
+        }
 
         void RejectUnless(bool isUsed, string key, string origin)
         {

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
 using Pinyon.Server.Http.Transport;
 using Pinyon.Values;
 
@@ -42,15 +43,19 @@ internal sealed class ValueBodyWriter(HttpResponse response, CacheEntry entry, i
             cancellationToken.ThrowIfCancellationRequested();
             if (socket is not null && TrySend(socket, (int)Math.Min(length - _offset, MaxSentBytes))) continue;
 
-            // Kestrel copies again what is written before the response has started.
-            int size = (int)Math.Min(response.HasStarted ? chunkSize : SmallChunkSize, length - _offset);
+            // Kestrel copies again what is written before the response has started, and only a file's head is at hand.
+            int size = (int)Math.Min(_offset == 0 ? SmallChunkSize : chunkSize, length - _offset);
             for (Memory<byte> free = _writer.GetMemory(size)[..size]; !free.IsEmpty;)
             {
                 free = free[await ReadAsync(free, cancellationToken)..];
             }
 
             _writer.Advance(size);
-            if (_offset < length) await _writer.FlushAsync(cancellationToken);
+            if (_offset == length) break;
+
+            // The request's token is cancelled only later, and further chunks could start loads meanwhile.
+            FlushResult flush = await _writer.FlushAsync(cancellationToken);
+            if (flush.IsCompleted) throw new ConnectionAbortedException();
         }
     }
 

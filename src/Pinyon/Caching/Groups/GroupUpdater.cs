@@ -29,6 +29,8 @@ internal static class GroupUpdater
         }
 
         options.Loader = configured.Loader;
+        options.SliceLoader = configured.SliceLoader;
+        options.ReportsProgress = configured.ReportsProgress;
         options.OriginName = configured.OriginName;
         options.OriginVersion = configured.OriginVersion;
         options.CopyReplicaCountFrom(configured);

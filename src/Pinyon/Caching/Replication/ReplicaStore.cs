@@ -224,6 +224,15 @@ internal sealed class ReplicaStore(
         }
     }
 
+    /// <summary>Replaces the descriptions of files by removals, for a member of protocol 4, which rejects them.</summary>
+    public void OmitFiles(PeerItem[] items)
+    {
+        foreach (ref PeerItem item in items.AsSpan())
+        {
+            if (item.Type is EntryType.File) item = CreateRemovalItem(new ReplicaWrite(item.Key, item.State!.Version));
+        }
+    }
+
     /// <summary>
     /// Handles a replicated entry that does not fit. Unless this node can make space for a repetition, counts the
     /// entry, and removes the key's older value, which is now stale.
