@@ -57,6 +57,13 @@ public sealed class PinyonOptions
     public bool? EnableLocalCache { get; set; }
 
     /// <summary>
+    /// The memory for the objects that this node's typed groups keep in their in-process (L1) caches, in bytes. The
+    /// groups share it by their use, and it is not part of <see cref="MemoryBytes"/>. One object may use a quarter of
+    /// it, and 0 keeps no objects. The default is about 1/16 of the container's memory limit, and at most 64 MB.
+    /// </summary>
+    public long MaxTypedLocalBytes { get; set; } = MemoryPlan.Embedded.L1Bytes;
+
+    /// <summary>
     /// Gives this application its own groups in a cluster that other applications use too. With <c>shop</c>, the group
     /// <c>users</c> is <c>shop.users</c> in the cluster, in logs and in metrics, while the application's code and
     /// configuration keep the name <c>users</c>. It consists of ASCII letters, digits, hyphens and underscores.

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 
@@ -25,7 +26,11 @@ internal static class KeyHash
     /// </summary>
     private const string FixedHashesSwitch = "Pinyon.Store.FixedHashes";
 
-    public static ulong Compute(ReadOnlySpan<byte> key)
+    public static ulong Compute(ReadOnlySpan<byte> key) => ComputeInline(key);
+
+    /// <summary>Computes the same hash, for a caller whose constant key length removes most of the code.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static ulong ComputeInline(ReadOnlySpan<byte> key)
     {
         ulong state = Secret0;
         int length = key.Length;
@@ -53,6 +58,7 @@ internal static class KeyHash
         return Fold(state ^ Secret2, (ulong)length ^ Secret1);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ulong Fold(ulong left, ulong right)
     {
         ulong high = Math.BigMul(left, right, out ulong low);

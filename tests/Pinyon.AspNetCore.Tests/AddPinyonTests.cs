@@ -64,6 +64,7 @@ public sealed class AddPinyonTests
             options.MemoryBytes = 1;
             options.RequestTimeout = TimeSpan.Zero;
             options.MaxInFlightBytes = 1;
+            options.MaxTypedLocalBytes = -1;
             options.AddGroup("users", group => group.ReplicaCount = 9);
         }));
 
@@ -72,6 +73,7 @@ public sealed class AddPinyonTests
         fault.Message.ShouldContain("MemoryBytes");
         fault.Message.ShouldContain("RequestTimeout");
         fault.Message.ShouldContain("MaxInFlightBytes");
+        fault.Message.ShouldContain("MaxTypedLocalBytes");
         fault.Message.ShouldContain("Group 'users': ReplicaCount");
         fault.Message.Split(Environment.NewLine).ShouldBe(["Pinyon cannot start:", .. fault.Failures]);
     }

@@ -34,6 +34,7 @@ internal static class PinyonOptionsBinder
         reader.FlattenList(nameof(options.Servers));
         reader.Bind(nameof(options.Servers), Parsed<string>.Valid, value => options.Servers = value);
         reader.Bind(nameof(options.EnableLocalCache), Switch, value => options.EnableLocalCache = value);
+        reader.Bind(nameof(options.MaxTypedLocalBytes), Size, value => options.MaxTypedLocalBytes = value);
         reader.Find(CachesKey); // Marks the key as valid. Nodes with a service key read their settings from under it.
         reader.RejectUnknownKeys();
     }

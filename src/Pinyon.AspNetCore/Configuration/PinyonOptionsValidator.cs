@@ -337,6 +337,11 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     {
         string memory = options.Describe(Memory);
         string inFlight = options.Describe(InFlight);
+        if (options.MaxTypedLocalBytes < 0)
+        {
+            yield return $"{options.Describe(nameof(options.MaxTypedLocalBytes))} must not be negative.";
+        }
+
         if (options.MaxInFlightBytes < PeeringOptions.MinInFlightBytes)
         {
             yield return $"{inFlight} must be at least {FormatSize(PeeringOptions.MinInFlightBytes)}, "

@@ -20,7 +20,8 @@ namespace Pinyon.AspNetCore.Distributed;
 /// </remarks>
 /// <param name="group">The group of the output cache.</param>
 /// <param name="maxLocalBytes">The size of the in-process (L1) cache of pages.</param>
-internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalBytes) : IOutputCacheBufferStore
+internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalBytes)
+    : IOutputCacheBufferStore, IDisposable
 {
     private readonly PageReader _reader = new(group, maxLocalBytes);
 
@@ -80,6 +81,8 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group, long maxLocalByte
         CallerContext.LeaveInAsyncMethod();
         await new TagRemover([group], pages: []).RemoveAsync([KeyNormalizer.ToTag(tag)], cancellationToken);
     }
+
+    public void Dispose() => _reader.Dispose();
 
     private static ReadOnlySequence<byte> Prepend(TableReads reads, in ReadOnlySequence<byte> response)
     {

@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Pinyon.Analysis;
+using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Operations;
 
@@ -65,12 +66,20 @@ internal sealed class HybridEventReporter
             "Number of HybridCache events, such as hits, misses, loads, writes and failures, by kind.");
     }
 
-    /// <summary>
-    /// Creates an observable up-down counter that reports the result of <paramref name="read"/>, tagged with the name
-    /// of this cache's group.
-    /// </summary>
-    public void CreateObservableMetric(string name, Func<long> read, string unit, string description) =>
-        _meter.CreateObservableUpDownCounter(name, () => new Measurement<long>(read(), _groupTag), unit, description);
+    /// <summary>Creates the metrics of this cache's L1 cache.</summary>
+    public void ObserveL1(L1Budget budget)
+    {
+        _meter.CreateObservableUpDownCounter(
+            "pinyon.hybrid.local.entries",
+            () => new Measurement<long>(budget.Count, _groupTag),
+            "{entry}",
+            "Number of entries in the in-process (L1) cache of HybridCache.");
+        _meter.CreateObservableUpDownCounter(
+            "pinyon.hybrid.local.usage",
+            () => new Measurement<long>(budget.Bytes, _groupTag),
+            "By",
+            "Estimated memory used by the in-process (L1) cache of HybridCache, in bytes.");
+    }
 
     /// <summary>
     /// Counts an event, and also logs it and invokes the application's callback if those are configured.

@@ -2,11 +2,11 @@ using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.AspNetCore.Hybrid.Tiers;
 
 namespace Pinyon.AspNetCore.Typed;
 
 /// <summary>Converts the keys of a typed group to the text under which they are stored, and back.</summary>
+/// <remarks>In each built-in format, two keys have the same text exactly if they have the same bits.</remarks>
 /// <param name="format">Returns the text of a key.</param>
 /// <param name="parse">Returns the key of a text. It may throw.</param>
 internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> parse)
@@ -37,26 +37,29 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
         }
     }
 
-    /// <summary>Looks a key up in an L1 cache. The built-in formats allocate nothing.</summary>
-    public virtual L1Entry? Find(L1Cache l1, TKey key) => l1.Find(GetText(key));
+    /// <summary>Returns the text of a key, which may be that of another key.</summary>
+    public string GetText(TKey key) => key is null ? throw new ArgumentNullException(nameof(key)) : format(key);
 
     /// <summary>Returns the key of a text that <see cref="Format"/> has returned.</summary>
     protected TKey ParseFormatted(string text) => parse(text);
 
-    private string GetText(TKey key) => key is null ? throw new ArgumentNullException(nameof(key)) : format(key);
+    private static KeyFormat<T> Create<T>(string? pattern = null)
+        where T : IFormattable, IParsable<T> => new(
+        key => key.ToString(pattern, CultureInfo.InvariantCulture),
+        static text => T.Parse(text, CultureInfo.InvariantCulture));
 
     private static object CreateBuiltIn(string group) => default(TKey) switch
     {
-        int => new SpanKeyFormat<int>(),
-        long => new SpanKeyFormat<long>(),
-        short => new SpanKeyFormat<short>(),
-        sbyte => new SpanKeyFormat<sbyte>(),
-        uint => new SpanKeyFormat<uint>(),
-        ulong => new SpanKeyFormat<ulong>(),
-        ushort => new SpanKeyFormat<ushort>(),
-        byte => new SpanKeyFormat<byte>(),
-        Guid => new SpanKeyFormat<Guid>(),
-        DateOnly => new SpanKeyFormat<DateOnly>(pattern: "O"),
+        int => Create<int>(),
+        long => Create<long>(),
+        short => Create<short>(),
+        sbyte => Create<sbyte>(),
+        uint => Create<uint>(),
+        ulong => Create<ulong>(),
+        ushort => Create<ushort>(),
+        byte => Create<byte>(),
+        Guid => Create<Guid>(),
+        DateOnly => Create<DateOnly>(pattern: "O"),
         Enum => CreateForEnum(),
         null when typeof(TKey) == typeof(string) => new KeyFormat<string>(static key => key, static text => text),
         _ => throw new InvalidOperationException(
@@ -89,11 +92,9 @@ internal sealed class CheckedKeyFormat<TKey>(Func<TKey, string> format, Func<str
             nameof(key));
     }
 
-    // The entry's text has passed Format, so an equal key needs no further check.
-    public override L1Entry? Find(L1Cache l1, TKey key) => base.Find(l1, key) is { } entry
-        && (EqualityComparer<TKey>.Default.Equals(key, ParseFormatted(entry.Key)) || IsRestored(key, entry.Key))
-            ? entry
-            : null;
+    /// <summary>Returns whether a key may use its text, which has passed <see cref="Format"/> for some key.</summary>
+    public bool IsKeyOf(TKey key, string text) =>
+        EqualityComparer<TKey>.Default.Equals(key, ParseFormatted(text)) || IsRestored(key, text);
 
     private bool IsRestored(TKey key, string text) => TryParse(text, out TKey? parsed)
         && (EqualityComparer<TKey>.Default.Equals(key, parsed) || !HasValueEquality(parsed, text));
@@ -103,25 +104,4 @@ internal sealed class CheckedKeyFormat<TKey>(Func<TKey, string> format, Func<str
         TryParse(text, out TKey? again)
         && EqualityComparer<TKey>.Default.Equals(parsed, again)
         && parsed.GetHashCode() != RuntimeHelpers.GetHashCode(parsed);
-}
-
-/// <summary>The format of a type that writes its text to the stack.</summary>
-/// <param name="pattern">The format string, or null for the type's default.</param>
-internal sealed class SpanKeyFormat<TKey>(string? pattern = null) : KeyFormat<TKey>(
-    CreateFormatter(pattern), static text => TKey.Parse(text, CultureInfo.InvariantCulture))
-    where TKey : struct, ISpanFormattable, IParsable<TKey>
-{
-    /// <summary>The length of a <see cref="Guid"/>, which has the longest text.</summary>
-    private const int MaxLength = 36;
-
-    public override L1Entry? Find(L1Cache l1, TKey key)
-    {
-        Span<char> text = stackalloc char[MaxLength];
-        return key.TryFormat(text, out int length, pattern, CultureInfo.InvariantCulture)
-            ? l1.Find(text[..length])
-            : null;
-    }
-
-    private static Func<TKey, string> CreateFormatter(string? pattern) =>
-        key => key.ToString(pattern, CultureInfo.InvariantCulture);
 }

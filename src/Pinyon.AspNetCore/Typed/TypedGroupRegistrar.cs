@@ -2,11 +2,12 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Configuration;
 
 namespace Pinyon.AspNetCore.Typed;
 
@@ -43,6 +44,8 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         }
 
         Services.AddMetrics().TryAddSingleton<ValueCodecProvider>();
+        Services.TryAddKeyedSingleton(_builder.Options.Name, (services, _) => new L1Budget(
+            services.GetRequiredService<IOptionsMonitor<PinyonOptions>>().Get(_builder.Key).MaxTypedLocalBytes));
         Services.TryAddKeyedSingleton(_serviceKey, (services, _) => CreateReader(services));
         Services.TryAddKeyedSingleton(_serviceKey, (services, _) => CreateGroup(services));
         string[] keys = AddName();
@@ -119,8 +122,8 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
     {
         CacheGroup group = GetGroup(services);
         ValueCodec<TValue> codec = services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
-        long maxLocalBytes = MemoryPlan.Embedded.L1Bytes / services.GetServices<TypedGroupName>().Count();
-        return new TypedReader<TKey, TValue>(group, GetKeyFormat(services), codec, maxLocalBytes)
+        var budget = services.GetRequiredKeyedService<L1Budget>(_builder.Options.Name);
+        return new TypedReader<TKey, TValue>(group, GetKeyFormat(services), codec, budget)
         {
             HasLoader = group.Api.Options.HasLoader
                 && services.GetKeyedService<TypedLoader<TKey, TValue>>(_serviceKey) is not null,

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 using Pinyon.NearCaching;
@@ -11,24 +12,27 @@ namespace Pinyon.AspNetCore.Typed;
 
 /// <summary>Reads the objects of a typed group from an in-process (L1) cache, or else from their owners.</summary>
 /// <remarks>
-/// As in <see cref="TieredReader"/>, an object is served only while its change token is valid. An owner grants no token
-/// with a value that it has just loaded, so an object enters L1 at its first hit. So does a loader's "not found", which
-/// L1 holds as null.
+/// An object is served only while its change token is valid. L1 also holds a loader's "not found", as null.
 /// </remarks>
 internal sealed class TypedReader<TKey, TValue> : IDisposable
     where TKey : notnull
 {
-    private static readonly PinyonEntryOptions EntryOptions = new();
+    /// <summary>The memory of a shared object for each byte of its JSON. A string has two bytes a character.</summary>
+    private const int HeapBytesPerByte = 2;
 
     private readonly CacheGroup _group;
     private readonly L2Cache _l2;
-    private readonly L1Cache _l1;
-    private readonly L1Sweeper _sweeper;
+
+    // The group has one of these caches. An application's format needs the text, because equal keys can have different
+    // texts, as two offsets of one instant do.
+    private readonly L1Cache<TKey>? _byKey;
+    private readonly L1Cache<string>? _byText;
+
     private readonly KeyFormat<TKey> _keyFormat;
     private readonly ValueCodec<TValue> _codec;
     private ValueCodec<TValue>? _foreignCodec;
 
-    public TypedReader(CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, long maxLocalBytes)
+    public TypedReader(CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, L1Budget budget)
     {
         _group = group;
         _l2 = group.Api.L2;
@@ -36,8 +40,9 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         _codec = codec;
 
         // An audit samples the hits that reach the group.
-        _l1 = new L1Cache(_l2 is { AllowsL1: true, Auditor: null } ? int.MaxValue : 0, maxLocalBytes);
-        _sweeper = new L1Sweeper(_l1, _l2);
+        if (_l2.Auditor is not null) budget = new L1Budget(maxBytes: 0);
+        if (keyFormat is CheckedKeyFormat<TKey>) _byText = new(group.Api, budget) { ReportsShortage = true };
+        else _byKey = new(group.Api, budget) { ReportsShortage = true };
     }
 
     public required TypeMismatchReporter Mismatches { private get; init; }
@@ -50,7 +55,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     {
         // The slow path records the dependency of a factory.
         bool mayHurry = !cancellationToken.IsCancellationRequested && FactoryScope.Dependencies is null;
-        return mayHurry && TryReadL1(key, out TValue? value, out _)
+        return mayHurry && ReadL1(key, out TValue? value) is not null
             ? new(value)
             : GetSlowAsync(key, loads, cancellationToken);
     }
@@ -72,9 +77,8 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         if (missing.Count == 0) return results;
 
         // 2. Ask each owner for its keys.
-        CacheKey[] requested = [.. missing.Select(static each => each.Read.Call.Key)];
-        (L2Result Result, CacheException? Error)[] replies =
-            await _l2.LoadManyAsync(requested, _l1.CanStore(0), cancellationToken);
+        L2Request[] requests = [.. missing.Select(each => CreateRequest(each.Read))];
+        (L2Result Result, CacheException? Error)[] replies = await _l2.LoadManyAsync(requests, cancellationToken);
         foreach ((int position, (int index, Read read)) in missing.Index())
         {
             results[index] = new() { Key = read.Key, Error = replies[position].Error };
@@ -95,7 +99,11 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         return results;
     }
 
-    public void Dispose() => _sweeper.Dispose();
+    public void Dispose()
+    {
+        _byKey?.Dispose();
+        _byText?.Dispose();
+    }
 
     // Returns false if an outage has blocked the conditional write, which must not fail a read.
     private static async ValueTask<bool> TryUpdateAsync<TResult>(ValueTask<TResult> update)
@@ -113,22 +121,22 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private bool TryReadL1(TKey key, out TValue? value, out L1Entry? entry)
-    {
-        value = default;
-        entry = _keyFormat.Find(_l1, key);
-        if (entry is not TypedL1Entry<TValue> typed || !_sweeper.IsHit(typed)) return false;
+    private L1Entry? ReadL1(TKey key, out TValue? value) =>
+        _byKey is not null ? _byKey.Read(key, out value) : ReadL1ByText(key, out value);
 
-        _l2.Analyzer.RecordL1Hit(typed.Key, _l2.Counters.L1Hits.Increment());
-        return typed.TryRead(out value);
+    private L1Entry? ReadL1ByText(TKey key, out TValue? value)
+    {
+        var format = (CheckedKeyFormat<TKey>)_keyFormat;
+        string text = format.GetText(key);
+        return _byText!.Read(text, out value) is { } entry && format.IsKeyOf(key, text) ? entry : null;
     }
 
     private bool TryReadL1(TKey key, LoadedValueRead? nested, out TValue? value)
     {
         long now = nested is null ? 0 : _l2.EntryTime.Now;
-        if (!TryReadL1(key, out value, out L1Entry? entry)) return false;
+        if (ReadL1(key, out value) is not { } entry) return false;
 
-        if (value is not null) nested?.Complete(entry!.ExpiresAt - now, entry.ChangeToken!.Tags, value);
+        if (value is not null) nested?.Complete(entry.ExpiresAt - now, entry.ChangeToken!.Tags, value);
         return true;
     }
 
@@ -140,25 +148,33 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         if (FactoryScope.Dependencies is not null && TryReadL1(key, nested, out TValue? value)) return value;
 
         Read read = BeginRead(key, loads, nested);
-        var request = new L2Request(read.Call.Key, IsForL1: _l1.CanStore(0)) { Loads = loads };
-        return await CompleteAsync(read, await _l2.ReadAsync(request, cancellationToken), cancellationToken);
+        L2Result reply = await _l2.ReadAsync(CreateRequest(read), cancellationToken);
+        return await CompleteAsync(read, reply, cancellationToken);
     }
 
     private Read BeginRead(TKey key, bool loads, LoadedValueRead? nested)
     {
         string text = _keyFormat.Format(key);
-        return new Read(key, new HybridCall(text, text, EntryOptions, Tags: null), loads, _l2.EntryTime.Now, nested);
+        return new Read(key, text, new CacheKey(text), loads, _l2.EntryTime.Now, nested);
+    }
+
+    private L2Request CreateRequest(in Read read)
+    {
+        // Without the tags of a token, the result of a factory would depend on all tags.
+        bool needsToken = read.Nested is not null;
+        bool isAdmitted = _byKey?.Admits(read.Key, read.StoredKey, needsToken)
+            ?? _byText!.Admits(read.Text, read.StoredKey, needsToken);
+        return new L2Request(read.StoredKey, isAdmitted) { Loads = read.Loads };
     }
 
     /// <summary>Returns the object in an owner's reply.</summary>
     private ValueTask<TValue?> CompleteAsync(in Read read, in L2Result reply, CancellationToken cancellationToken)
     {
-        _l1.Remove(_l1.Find(read.Call.KeyText));
         if (reply.Rejection is not null && HasLoader) return ReloadAsync(read, unusable: null, cancellationToken);
-        if (reply is { Entry: null, Rejection: null } && GetValidToken(reply) is { } token)
+        if (reply is { Entry: null, Rejection: null, ChangeToken: { } token })
         {
             // The token ends with the owner's entry. This lifetime only lets the sweeper free the memory.
-            PutInL1(read, token, held: default, _group.Api.Options.NotFoundTimeToLive);
+            FillL1(read, token, held: default, _group.Api.Options.NotFoundTimeToLive);
         }
 
         if (reply.Entry is not { } entry) return default;
@@ -170,18 +186,21 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
     {
         TValue value = ReadChecked(found);
-        if (GetValidToken(reply) is not { } token)
+        byte[]? tags = null;
+        if (reply.ChangeToken is { } token && FillL1(read, token, Hold(value, found), found.TimeToLive))
         {
-            read.Nested?.Complete(found, tags: null, value);
-            return value;
+            tags = token.Tags;
         }
 
-        ValueCodec<TValue> codec = GetCodec(found);
-        L1Value<TValue> held =
-            value is null ? default : L1Value<TValue>.OfDeserialized(codec, value, found.Bytes, mayCopy: true);
-        PutInL1(read, token, held, found.TimeToLive);
-        read.Nested?.Complete(found, token.Tags, value);
+        read.Nested?.Complete(found, tags, value);
         return value;
+    }
+
+    private L1Value<TValue> Hold(TValue value, in CacheEntry found)
+    {
+        if (value is null) return default;
+        var held = L1Value<TValue>.OfDeserialized(GetCodec(found), value, found.Bytes, mayCopy: true);
+        return held.Copier is null ? held with { Size = HeapBytesPerByte * held.Size } : held;
     }
 
     // The check is no part of the codec, because L1 uses that for each copy.
@@ -195,15 +214,10 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private ValueCodec<TValue> GetCodec(in CacheEntry entry) =>
         entry.Flags < TypeIdentifier.MinId ? _foreignCodec ??= ForeignJson.CreateCodec(_codec) : _codec;
 
-    private EntryChangeToken? GetValidToken(in L2Result reply) =>
-        reply.ChangeToken is { } token && token.IsValid(_l2.Time.Now, _l2.EntryTime.Now) ? token : null;
-
-    private void PutInL1(in Read read, EntryChangeToken token, in L1Value<TValue> held, TimeSpan? timeToLive)
+    private bool FillL1(in Read read, EntryChangeToken token, in L1Value<TValue> held, TimeSpan? timeToLive)
     {
-        long milliseconds = TimeMath.ToMilliseconds(timeToLive);
-        var entry = new TypedL1Entry<TValue>(read.Call, null, held, token.Tags.Length, read.SentAt, milliseconds);
-        entry.Confirm(token, isExpired: false);
-        _l1.Put(entry);
+        long expiresAt = EntryLifetime.GetEnd(read.SentAt, TimeMath.ToMilliseconds(timeToLive));
+        return _byKey?.Fill(read.Key, token, held, expiresAt) ?? _byText!.Fill(read.Text, token, held, expiresAt);
     }
 
     /// <summary>Returns true if the entry has the group's type, and reports other types.</summary>
@@ -220,7 +234,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private async ValueTask<TValue?> ReloadAsync(Read read, CacheEntry? unusable, CancellationToken cancellationToken)
     {
         // 1. Remove an entry of another type, so that the key's owner loads the key once for all callers.
-        CacheKey key = read.Call.Key;
+        CacheKey key = read.StoredKey;
         if (unusable is { Flags: not TypeIdentifier.Unreadable, Version: var version }
             && await TryUpdateAsync(_group.RemoveAsync(key, version, cancellationToken)))
         {
@@ -259,9 +273,11 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
     /// <summary>The read of one key that L1 could not serve.</summary>
     /// <param name="Key">The caller's key.</param>
-    /// <param name="Call">The key as text and as bytes.</param>
+    /// <param name="Text">The key as text.</param>
+    /// <param name="StoredKey">The key as bytes.</param>
     /// <param name="Loads">Whether a missing key is loaded.</param>
     /// <param name="SentAt">A time before the request to the owner, on the clock by which entries expire.</param>
     /// <param name="Nested">The read as a dependency of the factory that has made it, or null.</param>
-    private readonly record struct Read(TKey Key, HybridCall Call, bool Loads, long SentAt, LoadedValueRead? Nested);
+    private readonly record struct Read(
+        TKey Key, string Text, CacheKey StoredKey, bool Loads, long SentAt, LoadedValueRead? Nested);
 }

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Tests.Distributed;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Text;
 using Pinyon.Testing;
 
@@ -58,6 +59,24 @@ public sealed class LocalHitTests
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
         foreach (int id in ids) (await rows.GetAsync(id)).ShouldBe(new Row(Deleted + 1));
     });
+
+    [Fact]
+    public void Equal_keys_with_different_texts_have_their_own_objects() => VirtualCluster.Run(
+        nodes: 2,
+        pinyon => pinyon
+            .AddKeyFormat(key => $"{key:O}", text => DateTimeOffset.Parse(text, CultureInfo.InvariantCulture))
+            .AddGroup("times", (DateTimeOffset time, CancellationToken _) => Task.FromResult($"{time.Offset}")),
+        async cluster =>
+        {
+            var times = cluster.Nodes[0].Get<ITypedGroup<DateTimeOffset, string>>();
+            for (int i = 0; i < 12; i++)
+            {
+                var offset = TimeSpan.FromHours(i % 3);
+                (await times.GetAsync(DateTimeOffset.UnixEpoch.ToOffset(offset))).ShouldBe($"{offset}");
+            }
+
+            cluster.Nodes[0].GetGroup("times").Api.L2.Counters.L1Hits.Value.ShouldBeGreaterThanOrEqualTo(6);
+        });
 
     [Fact]
     public void Callers_never_share_a_mutable_object() => VirtualCluster.Run(

@@ -54,12 +54,13 @@ internal static partial class ConfigurationPage
         ## Applications
 
         A .NET application reads the keys marked † from the `Pinyon` section of its configuration, which overrides the
-        `PinyonOptions` set in code. Four more keys exist for applications:
+        `PinyonOptions` set in code. Five more keys exist for applications:
 
         * `Servers` lists the peer addresses of servers, and makes the application
           [their client](../dotnet/clients.md).
         * `EnableLocalCache` controls L1 and the near cache. It is on, except for clients on AWS Lambda, Azure Functions
           and Cloud Run.
+        * `MaxTypedLocalBytes` limits the typed groups' L1.
         * `GroupPrefix` gives the application
           [its own groups](../dotnet/clients.md#share-servers-among-applications).
         * `JoinLocal` forms a cluster of the instances on one machine. It is on in the Development environment, unless

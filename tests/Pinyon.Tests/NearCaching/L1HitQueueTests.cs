@@ -8,7 +8,7 @@ public sealed class L1HitQueueTests
     public void The_queue_drops_keys_beyond_its_size_limit()
     {
         var queue = new L1HitQueue();
-        var key = new CacheKey(new byte[60_000]);
+        byte[] key = new byte[60_000];
 
         for (int round = 0; round < 2; round++)
         {

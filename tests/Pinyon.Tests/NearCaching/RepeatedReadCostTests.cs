@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Tests.NearCaching;
 
 /// <summary>Compares whole workloads with and without the copies of repeated reads.</summary>
@@ -20,7 +22,8 @@ public sealed class RepeatedReadCostTests(ITestOutputHelper output)
             {
                 foreach (CacheKey[] batch in keys.Chunk(100))
                 {
-                    if (isForL1) await cluster.On(1).Api.L2.LoadManyAsync(batch, isForL1: true, Cancellation);
+                    L2Request[] requests = [.. batch.Select(key => new L2Request(key, IsForL1: true))];
+                    if (isForL1) await cluster.On(1).Api.L2.LoadManyAsync(requests, Cancellation);
                     else await cluster.On(1).GetManyAsync(batch, Cancellation);
                     await cluster.PassAsync(1);
                 }

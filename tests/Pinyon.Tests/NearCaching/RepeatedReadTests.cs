@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Ordering;
 using Pinyon.Reports;
 using Pinyon.Store;
@@ -106,7 +107,8 @@ public sealed class RepeatedReadTests
                 {
                     await ReadAsync(cluster.On(0), batch);
                     await cluster.PassAsync(100);
-                    await cluster.On(1).Api.L2.LoadManyAsync(batch, isForL1: true, Cancellation);
+                    await cluster.On(1).Api.L2.LoadManyAsync(
+                        [.. batch.Select(key => new L2Request(key, IsForL1: true))], Cancellation);
                 }
 
                 CacheKey key = cluster.KeysOf(0, count: 1)[0];

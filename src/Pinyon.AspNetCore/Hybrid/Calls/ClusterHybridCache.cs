@@ -1,11 +1,13 @@
 using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 using Pinyon.Requests;
@@ -20,8 +22,7 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 {
     private readonly CancellationTokenSource _disposed = new();
-    private readonly L1Cache _l1;
-    private readonly L1Sweeper _sweeper;
+    private readonly L1Cache<string> _l1;
     private readonly HybridCallFactory _callFactory;
     private readonly HybridEventReporter _events;
     private readonly HybridCacheComponents _components;
@@ -41,7 +42,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(
             group.Api.Options.Name, l2.Counters, l2.Analyzer, options, meter, new NonThrowingLogger(logger), l2.Time);
-        _l1 = new L1Cache(options, _events, l2.AllowsL1);
+        var budget = new L1Budget(options.MaxLocalBytes, options.MaxLocalEntries);
+        _l1 = new L1Cache<string>(group.Api, budget) { EvictedKeys = [] };
+        _events.ObserveL1(budget);
         _callFactory = new HybridCallFactory(options, _events);
 
         var codecs = services.GetRequiredService<ValueCodecProvider>();
@@ -72,7 +75,6 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _reader = new HybridCacheReader(_components, _auditor);
         _writer = new HybridCacheWriter(_components);
         _watcher = new EntryWatcher(_components, l2.AllowsL1 ? options.MaxLocalEntries : 0);
-        _sweeper = new L1Sweeper(_l1, l2);
     }
 
     public CacheGroup Group => _components.Group;
@@ -95,7 +97,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(key, options, tags, out T value, cancellationToken)
             ? new(value)
             : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, audits, cancellationToken);
 
@@ -106,7 +108,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(key, options, tags, out T value, cancellationToken)
             ? new(value)
             : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, audits, cancellationToken);
 
@@ -117,7 +119,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(key, options, tags, out T value, cancellationToken)
             ? new(value)
             : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, audits, cancellationToken);
 
@@ -128,7 +130,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(key, options, tags, out T value, cancellationToken)
             ? new(value)
             : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, audits, cancellationToken);
 
@@ -149,7 +151,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         foreach (string key in keys.Distinct(StringComparer.Ordinal))
         {
             if (key is null) throw new ArgumentException("The keys must not contain null.", nameof(keys));
-            if (TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken))
+            if (TryGetFromL1(key, options, tags, out T value, cancellationToken))
             {
                 values[key] = value;
                 continue;
@@ -169,7 +171,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         if (batch is not null) return batch.RunAsync(values, cancellationToken);
         if (values.Count == 0 || _auditor?.Selects(values.Count) is not true) return new(values);
 
-        string audited = values.Keys.ElementAt((int)(_sweeper.Clock.UpperBound % values.Count));
+        string audited = values.Keys.ElementAt((int)(_components.Tiers.NodeTime % values.Count));
         return _auditor.AuditBatchAsync(
             values, _callFactory.TryCreateCall(audited, options, tags: null)!, factory, cancellationToken);
     }
@@ -177,7 +179,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     public override ValueTask<(bool Found, T? Value)> TryGetAsync<T>(
         string key, HybridCacheEntryOptions? options = null, CancellationToken cancellationToken = default)
         where T : default =>
-        TryGetFromL1(_l1.Find(key), options, tags: null, out T value, cancellationToken) ? new((true, value))
+        TryGetFromL1(key, options, tags: null, out T value, cancellationToken) ? new((true, value))
         : TryCreateCall(key, options, null, cancellationToken) is { } call
             ? _reader.TryGetAsync<T>(call, cancellationToken)
         : default;
@@ -257,7 +259,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         // under which it was resolved.
         if (_disposed.IsCancellationRequested) return;
 
-        _sweeper.Dispose();
+        _l1.Dispose();
         _disposed.Cancel();
     }
 
@@ -300,20 +302,21 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool TryGetFromL1<T>(
-        L1Entry? entry,
+        ReadOnlySpan<char> key,
         HybridCacheEntryOptions? options,
         IEnumerable<string>? tags,
         out T value,
         CancellationToken cancellationToken)
     {
         value = default!;
-        if (entry is not TypedL1Entry<T> typed || cancellationToken.IsCancellationRequested) return false;
+        L1Entry? hit = _l1.FindHit(new L1Key(MemoryMarshal.AsBytes(key)), out _);
+        if (hit is not HybridEntry<T> entry || cancellationToken.IsCancellationRequested) return false;
         if (FactoryScope.Dependencies is not null) return false; // The slow path records the dependency.
-        if (!_sweeper.IsHit(entry) || !_callFactory.CanReadL1(entry.Key, options)) return false;
+        if (!_callFactory.CanReadL1(entry.Key, options)) return false;
         // For speed, count the hit before copying the value. Counting is an atomic increment, and after the copy it
         // would stall the CPU until the copy's memory writes have completed.
         _events.Report(HybridCacheEventKind.LocalHit, entry.Key, tags);
-        return typed.TryRead(out value);
+        return entry.TryRead(out value);
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]

@@ -156,7 +156,7 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
 
         public EntryChangeToken ChangeToken { get; set; } = changeToken!;
 
-        /// <inheritdoc cref="L1Entry.Reads"/>
+        /// <inheritdoc cref="HybridEntry.Reads"/>
         public TableReads? Reads { get; init; }
 
         /// <summary>Whether the entry counts as unchanged. A confirmation can make this true again.</summary>

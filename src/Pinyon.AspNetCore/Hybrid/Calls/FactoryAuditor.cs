@@ -21,7 +21,7 @@ internal sealed class FactoryAuditor(
     /// <summary>Audits an entry, without changing the cache. Never throws.</summary>
     public async Task AuditAsync<T>(
         HybridCall call,
-        TypedL1Entry<T> entry,
+        HybridEntry<T> entry,
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         CancellationToken cancellationToken)
     {
@@ -67,7 +67,7 @@ internal sealed class FactoryAuditor(
         PinyonBatchFactory<T> factory,
         CancellationToken cancellationToken)
     {
-        if (components.Tiers.L1.Find(call.KeyText) is TypedL1Entry<T> entry)
+        if (components.Tiers.L1.Find(call.KeyText) is HybridEntry<T> entry)
         {
             await AuditAsync(call, entry, LoadAsync, cancellationToken);
         }

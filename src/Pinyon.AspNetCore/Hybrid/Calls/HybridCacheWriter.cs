@@ -30,7 +30,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         CallerContext.LeaveInAsyncMethod();
         var lifetime = EntryLifetime.Create(call, components.InspectWithoutFactory(value, call), _tiers.Now);
         SerializedValue<T> serialized = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now, isLoaded: false);
-        (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
+        (HybridEntry<T>? entry, CacheValue? item, _) = serialized;
         if (item is not null && !call.WritesCluster)
         {
             await _tiers.L2.WaitForRemovalsAsync(lifetime.Tags);
@@ -60,7 +60,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
             return;
         }
 
-        _tiers.L1.ReportEvictions();
+        _tiers.ReportEvictions();
         components.Events.Report(HybridCacheEventKind.Set, call.KeyText, call.Tags);
     }
 
@@ -85,7 +85,8 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         }
         finally
         {
-            components.Flights.DetachAndWrite(call.KeyText, () => _tiers.L1.Find(call.KeyText)?.Expire());
+            components.Flights.DetachAndWrite(
+                call.KeyText, () => (_tiers.L1.Find(call.KeyText) as HybridEntry)?.Expire());
         }
 
         components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
@@ -154,5 +155,5 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     }
 
     private void RemoveFromL1(HybridCall call) =>
-        components.Flights.DetachAndWrite(call.KeyText, () => _tiers.L1.Remove(_tiers.L1.Find(call.KeyText)));
+        components.Flights.DetachAndWrite(call.KeyText, () => _tiers.L1.Remove(call.KeyText));
 }

@@ -279,7 +279,7 @@ internal sealed class HybridLoadOperation<T>(
         if (isOverdue) flight.Advance(LocalFlightState.Overdue);
     }
 
-    private ValueTask<LocalFlightResult<T>> FailSafeAsync(TypedL1Entry<T> stale)
+    private ValueTask<LocalFlightResult<T>> FailSafeAsync(HybridEntry<T> stale)
     {
         components.Events.Report(HybridCacheEventKind.FailSafe, _call.KeyText, _call.Tags);
         var lifetime = EntryLifetime.ForFailSafe(stale.ReloadInfo!, stale.FailSafeEndsAt - _tiers.Now, _call.Options);

@@ -36,7 +36,7 @@ internal sealed class LoadResultWriter<T>(
         // 1. Serialize the value. Without an item, the value is not cached. Without an entry, it cannot be copied.
         SerializedValue<T> serialized =
             isOmitted ? new(null, null, value) : Serialize(call, value, lifetime, _tiers.Now);
-        (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
+        (HybridEntry<T>? entry, CacheValue? item, _) = serialized;
         long lastSequence = components.Flights.LastSequence;
         ulong version = lease.Token == 0 ? startVersion : lease.Token;
 
@@ -63,7 +63,7 @@ internal sealed class LoadResultWriter<T>(
             isCurrent = components.Flights.TryStore(flight, () => _tiers.StorePrivate(call, entry!, lifetime, version));
         }
 
-        _tiers.L1.ReportEvictions();
+        _tiers.ReportEvictions();
 
         // 4. If the value is current, let all callers that arrived before step 2 use it.
         if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
@@ -80,7 +80,7 @@ internal sealed class LoadResultWriter<T>(
         long remaining = marker.ExpiresAt - now + (lifetime.ReloadInfo?.FailSafePeriod ?? 0);
         lifetime = lifetime.Shorten(remaining) with { Tags = TagList.Fit([.. marker.Tags, .. lifetime.Tags]) };
         SerializedValue<T> serialized = Serialize(call, value, lifetime, now);
-        (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
+        (HybridEntry<T>? entry, CacheValue? item, _) = serialized;
         Dependency dependency = GetDependency(call, serialized, lifetime, isCacheable: item is not null);
         var result = new LoadedFlight<T>(serialized.Value, entry) { Dependency = dependency };
         if (item is null) return result;
@@ -90,7 +90,7 @@ internal sealed class LoadResultWriter<T>(
             entry!.Checksum = 0;
             components.Flights.TryStore(
                 flight, () => _tiers.StoreInL1(call, entry, marker.Version, marker.ChangeToken));
-            _tiers.L1.ReportEvictions();
+            _tiers.ReportEvictions();
             return result;
         }
 
@@ -145,7 +145,7 @@ internal sealed class LoadResultWriter<T>(
 
     // Returns whether the key's owner has stored the value. In an outage, the value is still stored in L1.
     private async ValueTask<bool> StoreInTiersAsync(
-        HybridCall call, L1Entry entry, CacheValue payload, EntryLifetime lifetime, ulong version)
+        HybridCall call, HybridEntry entry, CacheValue payload, EntryLifetime lifetime, ulong version)
     {
         if (call.WritesL1 && _tiers.L1.CanStore(entry.Size)) lease.ChangeToken = CreateChangeToken();
         bool isStored = lease.Token != 0 && await _leases.CompleteAsync(lease, payload);
@@ -163,7 +163,7 @@ internal sealed class LoadResultWriter<T>(
     // Removes the entry that the loaded value would have replaced if it could be serialized.
     private async ValueTask RemoveOlderEntryAsync(HybridCall call)
     {
-        components.Flights.TryStore(flight, () => _tiers.L1.Remove(_tiers.L1.Find(call.KeyText)));
+        components.Flights.TryStore(flight, () => _tiers.L1.Remove(call.KeyText));
         if (!lease.HasEntry || !call.WritesCluster) return;
         try
         {

@@ -20,7 +20,7 @@ internal closed record LocalFlightResult<T>
 /// <summary>A load that has a value.</summary>
 /// <param name="Value">The loaded object, which is returned to the caller that started the load.</param>
 /// <param name="Entry">The entry from which the other callers get their copies, or null if there is none.</param>
-internal sealed record LoadedFlight<T>(T Value, TypedL1Entry<T>? Entry) : LocalFlightResult<T>;
+internal sealed record LoadedFlight<T>(T Value, HybridEntry<T>? Entry) : LocalFlightResult<T>;
 
 /// <summary>A load that was part of a batch whose factory returned no value for the key.</summary>
 internal sealed record OmittedFlight<T> : LocalFlightResult<T>;

@@ -93,6 +93,10 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
         return new EntryLifetime(timeToLive, Tags, info);
     }
 
+    /// <summary>Returns the end of a time to live that starts now. A time to live of 0 means no limit.</summary>
+    public static long GetEnd(long now, long timeToLive) =>
+        now + (timeToLive == 0 ? MaxMilliseconds : Math.Min(timeToLive, MaxMilliseconds));
+
     public static long ToMilliseconds(TimeSpan? time, long defaultValue) =>
         time is null ? defaultValue : Math.Clamp(TimeMath.ToMilliseconds(time), 0, MaxMilliseconds);
 }

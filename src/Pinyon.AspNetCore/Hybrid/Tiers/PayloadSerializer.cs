@@ -5,7 +5,9 @@ using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.AspNetCore.Serialization.Copying;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -30,7 +32,7 @@ internal sealed class PayloadSerializer(
 
     /// <summary>Deserializes a payload that was read from the cluster, and creates an L1 entry for it.</summary>
     /// <returns>The entry, or null if the payload cannot be deserialized as <typeparamref name="T"/>.</returns>
-    public TypedL1Entry<T>? Deserialize<T>(HybridCall call, in CacheEntry found, long size, long sentAt, out T value)
+    public HybridEntry<T>? Deserialize<T>(HybridCall call, in CacheEntry found, long size, long sentAt, out T value)
     {
         value = default!;
         Exception? error = null;
@@ -64,7 +66,7 @@ internal sealed class PayloadSerializer(
                 if (!header.IsNull) value = codec.Read(bytes);
                 L1Value<T> held = header.IsNull ? default : HoldDeserialized(call, codec, value, bytes);
                 long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);
-                return new TypedL1Entry<T>(call, header.ReloadInfo, held, otherBytes, sentAt, timeToLive)
+                return new HybridEntry<T>(call, header.ReloadInfo, held, otherBytes, sentAt, timeToLive)
                 {
                     Version = found.Version,
                     Checksum = found.Flags,
@@ -117,7 +119,7 @@ internal sealed class PayloadSerializer(
 
             if (copy.IsOriginalConsumed) value = copy.Value;
             long otherBytes = start + lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
-            var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, held, otherBytes, now, lifetime.TimeToLive)
+            var entry = new HybridEntry<T>(call, lifetime.ReloadInfo, held, otherBytes, now, lifetime.TimeToLive)
             {
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
             };
@@ -219,7 +221,8 @@ internal sealed class PayloadSerializer(
     private L1Value<T> HoldDeserialized<T>(HybridCall call, ValueCodec<T> codec, T value, ReadOnlyMemory<byte> bytes)
     {
         var held = L1Value<T>.OfDeserialized(codec, value, bytes, mayCopy: call.WritesL1);
-        return held.Copier is null || CanHoldTree(call, held.Size) ? held : L1Value<T>.Deserialize(codec, bytes);
+        bool isRefusedTree = held.Copier is TreeCopier<T> && !CanHoldTree(call, held.Size);
+        return isRefusedTree ? L1Value<T>.Deserialize(codec, bytes) : held;
     }
 
     private bool CanHoldTree(HybridCall call, long size) =>
@@ -245,7 +248,7 @@ internal sealed class PayloadSerializer(
     {
         long tagBytes = lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
         var held = L1Value<T>.Share(value, size);
-        var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, held, tagBytes, now, lifetime.TimeToLive);
+        var entry = new HybridEntry<T>(call, lifetime.ReloadInfo, held, tagBytes, now, lifetime.TimeToLive);
         return new(entry, lifetime.TimeToLive > 0 ? EntryMarker.CreateValue(typeId, lifetime) : null, value);
     }
 
@@ -277,7 +280,7 @@ internal sealed class PayloadSerializer(
 /// <param name="Entry">The L1 entry, or null if the value has no equal copy.</param>
 /// <param name="Item">The item to store in the cluster, or null if the value must not be cached.</param>
 /// <param name="Value">The original, or a copy if serialization has consumed a lazy sequence of the original.</param>
-internal readonly record struct SerializedValue<T>(TypedL1Entry<T>? Entry, CacheValue? Item, T Value)
+internal readonly record struct SerializedValue<T>(HybridEntry<T>? Entry, CacheValue? Item, T Value)
 {
     /// <summary>Whether the value is mutable and has no equal copy, so that only one caller may receive it.</summary>
     public bool IsPrivate { get; init; }

@@ -20,7 +20,7 @@ internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tag
     /// Returns true if no clear, and no removal by tag or prefix, has invalidated <paramref name="entry"/> since it
     /// was stored. A member that is cut off cannot know that.
     /// </summary>
-    public bool IsValid(L1Entry entry)
+    public bool IsValid(HybridEntry entry)
     {
         if (l2.IsCutOff) return false;
         InvalidationWatermarks watermarks = l2.Watermarks;
@@ -30,7 +30,7 @@ internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tag
         if (watermarks.IsCleared(entry.Version, key.Span, tags)) return false;
         if (watermarks.Forgotten.MayCoverLocalCopy(entry.Version, Volatile.Read(ref _checkedRaiseCount))) return false;
 
-        if (entry.Version <= watermarks.Expired) entry.ExpiresAt = 0;
+        if (entry.Version <= watermarks.Expired) entry.Expire();
         Volatile.Write(ref _checkedRaiseCount, raiseCount);
         return true;
     }

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.AspNetCore.L1;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.NearCaching;
@@ -11,7 +12,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// Reads an entry from the in-process (L1) cache or from the key's owner in the cluster (L2), and keeps the L1 cache
 /// consistent with the cluster.
 /// </summary>
-internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer serializer, HybridEventReporter events)
+internal sealed class TieredReader(
+    L1Cache<string> l1, L2Cache l2, PayloadSerializer serializer, HybridEventReporter events)
 {
     // An L1 entry is returned without contacting the owner only while its change token is valid. The token is
     // invalid while the read lease is expired, and for good when the key is written or removed, when the key's owner
@@ -27,7 +29,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
     public required FreshnessRule Freshness { get; init; }
 
-    public L1Cache L1 => l1;
+    public L1Cache<string> L1 => l1;
 
     public L2Cache L2 => l2;
 
@@ -78,7 +80,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         // 1. Use the L1 entry if it is known to be up to date.
         long nodeTime = NodeTime;
         long now = l2.GetEntryTime(nodeTime);
-        TypedL1Entry<T>? l1Entry = FindInL1<T>(call, now);
+        HybridEntry<T>? l1Entry = FindInL1<T>(call, now);
         if (l1Entry?.IsCurrent(nodeTime, now) == true
             && ReadEntry(l1Entry, HybridCacheEventKind.LocalHit, now) is { Entry: not null } l1Result
             && (l1Result.IsHit || l1Entry.Private is null || !call.ReadsCluster))
@@ -94,9 +96,9 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
         // 2. Send a read to the key's owner. Even if the call disables cluster reads, the owner has to confirm that an
         //    existing L1 entry is still up to date.
-        TypedL1Entry<T>? clusterEntry = l1Entry?.Private is null ? l1Entry : null;
+        HybridEntry<T>? clusterEntry = l1Entry?.Private is null ? l1Entry : null;
         if (clusterEntry is null && !call.ReadsCluster) return Miss<T>(version: 0);
-        var request = new L2Request(call.Key, IsForL1: (clusterEntry is not null || call.WritesL1) && l1.CanStore(0))
+        var request = new L2Request(call.Key, IsForL1: clusterEntry is not null || Admits(call))
         {
             Copy = clusterEntry is null ? null : (clusterEntry.Version, clusterEntry.Checksum),
             IsRepeated = isRepeated,
@@ -106,7 +108,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         try
         {
             L2Result result = await l2.ReadAsync(request, cancellationToken);
-            return ApplyReply(call, l1Entry, result, now) with
+            return ApplyReply(call, l1Entry, result, request.IsForL1, now) with
             {
                 IsHitAtOwner = result.Entry is not null,
                 LoadLease = result.LoadLease,
@@ -128,23 +130,28 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// key from L1 instead. Reads use the new L1 entry only after the key's owner has confirmed that it is still the
     /// latest version.
     /// </summary>
-    public void StoreInL1(HybridCall call, L1Entry entry, ulong version, EntryChangeToken? changeToken)
+    public void StoreInL1(HybridCall call, HybridEntry entry, ulong version, EntryChangeToken? changeToken)
     {
         entry.Confirm(changeToken, isExpired: false);
         entry.Version = version;
         if (entry.Reads is { } reads) entry.ServeUntil(Freshness.GetServedUntil(reads, reads.FirstQueryAt));
-        if (call.WritesL1) l1.Put(entry);
-        else l1.Remove(l1.Find(call.KeyText));
+        if (call.WritesL1) entry.StoreIn(l1);
+        else l1.Remove(call.KeyText);
+    }
+
+    /// <summary>Reports the keys that L1 has evicted. Hold no lock, because the application's callback runs.</summary>
+    public void ReportEvictions()
+    {
+        while (l1.EvictedKeys!.TryDequeue(out string? key)) events.Report(HybridCacheEventKind.Evicted, key);
     }
 
     /// <summary>
     /// Stores an entry only in the in-process (L1) cache, without writing it to the cluster. The entry's tags are
     /// recorded, so that removing one of the tags still invalidates the entry.
     /// </summary>
-    public void StorePrivate(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
+    public void StorePrivate(HybridCall call, HybridEntry entry, in EntryLifetime lifetime, ulong version)
     {
-        entry.ExpiresAt = Math.Min(entry.ExpiresAt, entry.RetainedUntil - (entry.ReloadInfo?.FailSafePeriod ?? 0));
-        entry.Private = new PrivateEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2);
+        entry.MakePrivate(new PrivateEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2));
         StoreInL1(call, entry, version, changeToken: null);
     }
 
@@ -154,7 +161,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         && l2.Watermarks.IsSuperseded(version, key, TagList.Encode(lifetime.Tags));
 
     /// <summary>Returns the dependency of a factory that has just read <paramref name="entry"/>.</summary>
-    public Dependency GetDependency(HybridCall call, L1Entry entry)
+    public Dependency GetDependency(HybridCall call, HybridEntry entry)
     {
         if (entry.ReloadInfo is not { } info) return Dependency.Uncacheable;
 
@@ -183,18 +190,22 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         return result with { Kind = HybridCacheEventKind.ClusterFailed };
     }
 
-    private TypedL1Entry<T>? FindInL1<T>(HybridCall call, long now) =>
-        call.ReadsL1 && l1.Find(call.KeyText) is TypedL1Entry<T> entry && now < entry.RetainedUntil ? entry : null;
+    // A local-only object has no other place, so it is stored like a written one.
+    private bool Admits(HybridCall call) => call.WritesL1 && l1.Admits(call.KeyText, call.Key, call.IsLocalOnly);
+
+    private HybridEntry<T>? FindInL1<T>(HybridCall call, long now) =>
+        call.ReadsL1 && l1.Find(call.KeyText) is HybridEntry<T> entry && now < entry.RetainedUntil ? entry : null;
 
     // Returns true if the key's L1 entry has another type, and reading the cluster will not reveal that mismatch.
     private bool HasOtherTypeInL1<T>(HybridCall call, long nodeTime, long now)
     {
-        if (!call.ReadsL1 || l1.Find(call.KeyText) is not { } entry || entry is TypedL1Entry<T>) return false;
+        if (!call.ReadsL1 || l1.Find(call.KeyText) is not HybridEntry entry || entry is HybridEntry<T>) return false;
         return entry.Private is null ? !call.ReadsCluster && now < entry.ExpiresAt : entry.IsHit(nodeTime, now);
     }
 
     /// <summary>Updates the L1 cache from the owner's reply to a read, and returns the result of the lookup.</summary>
-    private TieredLookupResult<T> ApplyReply<T>(HybridCall call, TypedL1Entry<T>? l1Entry, in L2Result result, long now)
+    private TieredLookupResult<T> ApplyReply<T>(
+        HybridCall call, HybridEntry<T>? l1Entry, in L2Result result, bool isAdmitted, long now)
     {
         CacheEntry found = result.Entry.GetValueOrDefault();
 
@@ -219,8 +230,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
             && serializer.Deserialize(call, found, result.Size, now, out T value) is { } entry)
         {
             entry.Confirm(result.ChangeToken, result.IsExpired);
-            if (call.WritesL1) l1.Put(entry);
-            l1.ReportEvictions();
+            if (call.WritesL1 && isAdmitted) entry.StoreIn(l1);
+            ReportEvictions();
             return ToResult(entry, value, HybridCacheEventKind.Hit, now);
         }
 
@@ -229,20 +240,20 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
             return ReadEntry(l1Entry!, HybridCacheEventKind.LocalHit, now) with { Version = found.Version };
         }
 
-        l1.Remove(l1Entry);
+        l1.Remove(call.KeyText, l1Entry);
         bool usesMarker = now < marker?.ExpiresAt && !result.IsExpired && serializer.Accepts<T>(call, marker);
         return Miss<T>(found.Version) with { Marker = usesMarker ? marker : null };
     }
 
-    private TieredLookupResult<T> ReadEntry<T>(TypedL1Entry<T> entry, HybridCacheEventKind kind, long now)
+    private TieredLookupResult<T> ReadEntry<T>(HybridEntry<T> entry, HybridCacheEventKind kind, long now)
     {
         if (entry.TryRead(out T value)) return ToResult(entry, value, kind, now);
-        l1.Remove(entry);
+        l1.Remove(entry.Key, entry);
         return Miss<T>(version: 0);
     }
 
     private static TieredLookupResult<T> ToResult<T>(
-        TypedL1Entry<T> entry, T value, HybridCacheEventKind kind, long now) =>
+        HybridEntry<T> entry, T value, HybridCacheEventKind kind, long now) =>
         new(entry, value, entry.Version, now < entry.ExpiresAt ? kind : HybridCacheEventKind.Miss);
 }
 
@@ -258,7 +269,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 /// Whether the lookup was an L1 hit, a hit in the cluster, a miss, or a failed request to the cluster.
 /// </param>
 internal readonly record struct TieredLookupResult<T>(
-    TypedL1Entry<T>? Entry, T Value, ulong Version, HybridCacheEventKind Kind)
+    HybridEntry<T>? Entry, T Value, ulong Version, HybridCacheEventKind Kind)
 {
     /// <summary>Whether the key's owner has counted a hit or a miss. Null if it has counted nothing.</summary>
     public bool? IsHitAtOwner { get; init; }

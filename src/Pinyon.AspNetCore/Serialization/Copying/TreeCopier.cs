@@ -13,7 +13,7 @@ namespace Pinyon.AspNetCore.Serialization.Copying;
 /// <param name="root">Copies the whole value.</param>
 /// <param name="maxDepth">The deepest nesting of objects and collections that is copied.</param>
 /// <param name="isLossless">Whether JSON writes and restores all state of the type and of its parts.</param>
-internal sealed class TreeCopier<T>(PartCopier<T> root, int maxDepth, bool isLossless)
+internal sealed class TreeCopier<T>(PartCopier<T> root, int maxDepth, bool isLossless) : ValueCopier<T>
 {
     /// <summary>Returns the copier for the values of JSON, or null if only JSON can copy the type.</summary>
     public static TreeCopier<T>? ForJson(JsonSerializerOptions options) =>
@@ -45,7 +45,7 @@ internal sealed class TreeCopier<T>(PartCopier<T> root, int maxDepth, bool isLos
         TryCopy(value, new CopyCheck(maxDepth, isOriginal: false), out copy, out size);
 
     /// <summary>Copies an unmodified copy that this class has made.</summary>
-    public T Copy(T checkedCopy) => root.Copy(checkedCopy, check: null);
+    public override T Copy(T held) => root.Copy(held, check: null);
 
     private static TreeCopier<T>? Create(
         JsonSerializerOptions options, Func<PartCopier<T>, CopierBuilder, TreeCopier<T>?> complete)

@@ -149,7 +149,7 @@ internal sealed record MemoryPlan
     /// <summary>Whether the entries leave less than <see cref="MinWorkingBytes"/> of the memory limit.</summary>
     public bool IsOvercommitted => EntryBytes > LimitBytes - GetRuntimeBytes(LimitBytes) - (MinWorkingBytes / 2);
 
-    /// <summary>The size of the L1 cache of a <c>HybridCache</c>.</summary>
+    /// <summary>The size of the L1 cache of a <c>HybridCache</c>, and of all typed groups together.</summary>
     public long L1Bytes => Math.Clamp(GetUsableBytes(LimitBytes) / 16, Megabyte, 64 * Megabyte);
 
     /// <summary>The number of client connections.</summary>

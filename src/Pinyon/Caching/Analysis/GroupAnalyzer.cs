@@ -72,6 +72,14 @@ internal sealed class GroupAnalyzer(
         if (_hits.Selects(number)) SampleHit(key);
     }
 
+    /// <summary>Returns whether the L1 hit with this number needs <see cref="SampleL1Hit"/>.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool SelectsHit(long number) => _hits.Selects(number);
+
+    /// <summary>Counts an L1 hit that was selected.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    public void SampleL1Hit(ReadOnlySpan<byte> key) => CountHit(key);
+
     /// <summary>Counts a miss.</summary>
     /// <param name="key">The key.</param>
     /// <param name="knownCause">The cause, or null to look it up in the history.</param>
@@ -82,7 +90,7 @@ internal sealed class GroupAnalyzer(
         if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit, slot);
     }
 
-    /// <summary>Counts a failed read, a failed load or a stale answer.</summary>
+    /// <summary>Counts a failed read, a failed load, a stale answer, or a read that L1 had no space for.</summary>
     public void Record(ReadOnlySpan<byte> key, Tally tally)
     {
         if (!_faults.Selects(_faultCount.Increment())) return;

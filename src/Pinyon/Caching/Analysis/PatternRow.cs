@@ -102,4 +102,10 @@ internal enum Tally
 
     /// <summary>Misses that were answered with an expired value.</summary>
     StaleAnswers,
+
+    /// <summary>Repeated reads of a typed group that L1 could not serve, because its budget was full.</summary>
+    L1Shortages,
+
+    /// <summary>Reads whose L1 copy the owner refused or shortened, for lack of space to track it.</summary>
+    UntrackedL1Reads,
 }

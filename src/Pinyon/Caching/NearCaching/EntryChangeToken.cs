@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.ReadLeases;
 using Pinyon.Values;
-using Pinyon.Views;
 
 namespace Pinyon.NearCaching;
 
@@ -14,24 +13,30 @@ namespace Pinyon.NearCaching;
 /// Create the token before requesting the entry. The token is invalid until <see cref="Grant"/> is called.
 /// </remarks>
 /// <param name="key">The entry's key.</param>
-/// <param name="changeCounters">The group's per-key change counters.</param>
-/// <param name="removals">Knows the group's removals by tag or prefix.</param>
-/// <param name="hits">Receives the key once per report period while the object is being served.</param>
-/// <param name="views">Knows when the key's slot has changed its owner, and when this node has been paused.</param>
-internal sealed class EntryChangeToken(
-    CacheKey key, KeyChangeCounters changeCounters, RemovalFilter removals, L1HitQueue hits, ViewPublisher views)
+/// <param name="changes">The state of the entry's group.</param>
+internal sealed class EntryChangeToken(in CacheKey key, GroupChanges changes)
 {
-    private readonly long _changeCount = changeCounters.GetCount(key.Hash);
-    private long _checkedOwnerChanges = views.OwnerChanges.Sequence;
-    private long _checkedSlotInvalidations = changeCounters.Slots.Sequence;
+    private readonly byte[] _key = key.Bytes.ToArray();
+    private readonly ushort _slot = (ushort)key.Slot;
+    private readonly long _changeCount = changes.Keys.GetCount(key.Hash);
+    private long _checkedOwnerChanges = changes.Owners.Sequence;
+    private long _checkedSlotInvalidations = changes.Keys.Slots.Sequence;
     private HeldReadLease? _lease;
     private long _expiresAt;
     private long _expiresAtEntryTime;
     private int _reportedPeriod;
     private ulong _version;
     private byte[] _tags = [];
-    private long _checkedRemovals = -1;
-    private long _checkedRaiseCount = removals.Watermarks.RaiseCount;
+    private long _checkedRaiseCount = changes.Removals.Watermarks.RaiseCount;
+
+    public GroupChanges Changes { get; } = changes;
+
+    public ReadOnlySpan<byte> Key => _key;
+
+    /// <summary>The index of the key's counter in <see cref="KeyChangeCounters"/>.</summary>
+    public ushort Counter { get; } = (ushort)key.Hash;
+
+    public ReadLeaseHandle Lease => new(_lease);
 
     /// <summary>The entry's tags, as a <see cref="TagList"/>.</summary>
     public byte[] Tags => _tags;
@@ -74,40 +79,41 @@ internal sealed class EntryChangeToken(
     /// </summary>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
     /// <param name="entryTime">The same moment on the clock by which entries expire.</param>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    /// <remarks>Each counter that this method depends on must be in <see cref="GroupChanges.GetStamp"/>.</remarks>
     public bool IsValid(long now, long entryTime)
     {
-        if (now >= _expiresAt || entryTime >= _expiresAtEntryTime) return false;
-        if (HasKeyChanged() || views.OwnerChanges.HasChanged(key.Slot, ref _checkedOwnerChanges)) return false;
-        if (removals.ChangeCount != _checkedRemovals && !CheckRemovals()) return false;
+        if (GetRemainingTime(now, entryTime) <= 0 || IsInvalidated) return false;
+        if (Changes.Owners.HasChanged(_slot, ref _checkedOwnerChanges)) return false;
 
-        if (_reportedPeriod != hits.Period) ReportHit();
-        _lease?.MarkUsed(now);
-        return _lease?.IsValid(now) ?? !views.Pauses.MayHavePaused(now);
+        if (_reportedPeriod != Changes.Hits.Period) ReportHit();
+        return Changes.IsHeld(_lease, now);
     }
 
+    /// <summary>Returns the milliseconds until the token expires, by the clock that comes first.</summary>
+    /// <inheritdoc cref="IsValid" path="/param"/>
+    public long GetRemainingTime(long now, long entryTime) =>
+        Math.Min(_expiresAt - now, _expiresAtEntryTime - entryTime);
+
     /// <summary>Checks the entry against the removals by tag or prefix, and returns false if any applies.</summary>
-    [MethodImpl(MethodImplOptions.NoInlining)]
     public bool CheckRemovals()
     {
-        long changeCount = removals.ChangeCount;
+        RemovalFilter removals = Changes.Removals;
         long raiseCount = removals.Watermarks.RaiseCount;
-        if (removals.Affects(_version, key.Bytes.Span, _tags)) return false;
+        if (removals.Affects(_version, _key, _tags)) return false;
         if (removals.Watermarks.Forgotten.MayCoverLocalCopy(_version, _checkedRaiseCount)) return false;
         if (_checkedRaiseCount < removals.RaiseCountAtExpiration) return false;
-        _checkedRemovals = changeCount;
-        _checkedRaiseCount = raiseCount;
+        if (_checkedRaiseCount < raiseCount) _checkedRaiseCount = raiseCount;
         return true;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private bool HasKeyChanged() => changeCounters.GetCount(key.Hash) != _changeCount
-        || changeCounters.Slots.HasChanged(key.Slot, ref _checkedSlotInvalidations);
+    private bool HasKeyChanged() => Changes.Keys.GetCount(Counter) != _changeCount
+        || Changes.Keys.Slots.HasChanged(_slot, ref _checkedSlotInvalidations);
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void ReportHit()
     {
-        _reportedPeriod = hits.Period;
-        hits.Add(key);
+        _reportedPeriod = Changes.Hits.Period;
+        Changes.Hits.Add(_key);
     }
 }

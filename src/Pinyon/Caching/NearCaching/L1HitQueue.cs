@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 
 namespace Pinyon.NearCaching;
 
@@ -11,7 +12,7 @@ internal sealed class L1HitQueue
     /// <summary>The estimated memory of one queued key in bytes, in addition to the key's own bytes.</summary>
     private const int KeyOverheadBytes = 64;
 
-    private readonly ConcurrentQueue<CacheKey> _keys = [];
+    private readonly ConcurrentQueue<byte[]> _keys = [];
     private readonly MemoryBudget _memory = new(MaxQueuedBytes);
 
     /// <summary>
@@ -20,15 +21,15 @@ internal sealed class L1HitQueue
     /// </summary>
     public int Period { get; set; }
 
-    public void Add(in CacheKey key)
+    public void Add(byte[] key)
     {
-        if (_memory.TryReserve(key.Bytes.Length + KeyOverheadBytes)) _keys.Enqueue(key);
+        if (_memory.TryReserve(key.Length + KeyOverheadBytes)) _keys.Enqueue(key);
     }
 
-    public bool TryTake(out CacheKey key)
+    public bool TryTake([NotNullWhen(true)] out byte[]? key)
     {
         if (!_keys.TryDequeue(out key)) return false;
-        _memory.Release(key.Bytes.Length + KeyOverheadBytes);
+        _memory.Release(key.Length + KeyOverheadBytes);
         return true;
     }
 }

@@ -29,6 +29,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     private readonly HotKeyTracker _hotKeys;
     private readonly GroupAnalyzer _analyzer;
     private readonly KeyChangeCounters _changeCounters;
+    private readonly GroupChanges _changes;
     private readonly StripedCounter _granted = new();
 
     /// <summary>Creates the group's near cache and invalidator.</summary>
@@ -57,6 +58,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _changeCounters = new KeyChangeCounters(watermarks);
         _table = table;
         Removals = new RemovalFilter(watermarks, node.Time);
+        _changes = new GroupChanges(_changeCounters, Removals, L1Hits, views);
         Cache = new NearCache(share, CacheFraction, Removals)
         {
             OwnerChanges = views.OwnerChanges,
@@ -215,7 +217,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public EntryChangeToken CreateChangeToken(in CacheKey key)
     {
         AllocateSlotTables();
-        return new EntryChangeToken(key, _changeCounters, Removals, L1Hits, _views);
+        return new EntryChangeToken(key, _changes);
     }
 
     /// <inheritdoc cref="TrackingTable.IsWriteInProgress"/>
@@ -236,7 +238,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long now = _node.Time.Now;
         var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
         HeldReadLease? lease = grant.Number == 0 ? null : owner.HeldReadLeases.ApplyGrant(grant, sent.SentAt, now);
-        if (request.Items is [{ IsForL1: true }, ..])
+        if (Array.Exists(request.Items, static item => item.IsForL1))
         {
             lease?.MarkUsed(now);
             return lease;
@@ -315,9 +317,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long now = _node.Time.Now;
         int readWeight = reason is GrantReason.None ? 1 : 2;
         if (_hotKeys.Contains(key.Hash)) reason = GrantReason.HotKey;
-        bool isGranted = lease.GetGrantableNumber(now) != 0
-            && _table.TryGrant(key.Hash, key.Slot, lease.HolderBit, reason, now, readWeight);
+        if (lease.GetGrantableNumber(now) == 0) return false;
+
+        bool isGranted = _table.TryGrant(key.Hash, key.Slot, lease.HolderBit, reason, now, readWeight);
         if (isGranted) _granted.Add(1);
+        else if (reason is GrantReason.L1 && _table.GetRecord(key.Hash) == default) RecordUntracked(key);
         return isGranted;
     }
 
@@ -335,8 +339,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public bool IsCopied(ulong keyHash) => _table.Count > 0 && _table.GetHolders(keyHash, _node.Time.Now) != 0;
 
     /// <inheritdoc cref="TrackingTable.ExtendGrant"/>
-    public long ExtendGrant(GrantedReadLease lease, in CacheKey key, long lifetime) =>
-        _table.ExtendGrant(key.Hash, lease.HolderBit, lifetime, _node.Time.Now);
+    public long ExtendGrant(GrantedReadLease lease, in CacheKey key, long lifetime)
+    {
+        long granted = _table.ExtendGrant(key.Hash, lease.HolderBit, lifetime, _node.Time.Now);
+        if (granted < lifetime) RecordUntracked(key);
+        return granted;
+    }
 
     /// <summary>
     /// Returns the sorted names of the members that have <paramref name="key"/> in their near caches.
@@ -371,6 +379,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _analyzer.RecordCopyHit(key.Bytes);
         if (CopiesRepeatedReads) RepeatedReads.RecordHit(key.Hash, entry.RemoveAt, now);
     }
+
+    private void RecordUntracked(in CacheKey key) => _analyzer.Record(key.Bytes.Span, Tally.UntrackedL1Reads);
 
     private void RecordRead(in PeerItem item, in PeerResult result, long now)
     {

@@ -53,7 +53,11 @@ internal sealed class NearCacheHitReporter(
         List<LoggedRead> nearCacheHits = nearCache.Cache.TakeLoggedReads(now);
         foreach (LoggedRead hit in nearCacheHits) Touch(view, reader.CreateKey(hit.Key.Span));
         int maxL1Hits = MaxL1HitsPerTick * ticksPerReport;
-        for (int i = 0; i < maxL1Hits && nearCache.L1Hits.TryTake(out CacheKey key); i++) Touch(view, key);
+        for (int i = 0; i < maxL1Hits && nearCache.L1Hits.TryTake(out byte[]? key); i++)
+        {
+            Touch(view, reader.CreateKey(key));
+        }
+
         _sender.Flush(view.RingChecksum);
     }
 

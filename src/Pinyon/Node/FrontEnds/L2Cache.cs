@@ -104,8 +104,10 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
 
     /// <summary>Reads entries with one request to each owner, as with <see cref="L2Request.Loads"/>.</summary>
     public ValueTask<(L2Result Result, CacheException? Error)[]> LoadManyAsync(
-        CacheKey[] keys, bool isForL1, CancellationToken cancellationToken) => ReadManyAsync(
-        PeerOperation.Load, Array.ConvertAll(keys, key => new PeerItem(key) { IsForL1 = isForL1 }), cancellationToken);
+        L2Request[] requests, CancellationToken cancellationToken) => ReadManyAsync(
+        PeerOperation.Load,
+        Array.ConvertAll(requests, request => new PeerItem(request.Key) { IsForL1 = request.IsForL1 }),
+        cancellationToken);
 
     /// <summary>Runs this node's loader for one caller and a key of any owner, and stores nothing.</summary>
     /// <exception cref="CacheException">The load has failed, has timed out, or has got no permit.</exception>

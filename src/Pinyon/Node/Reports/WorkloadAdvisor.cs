@@ -15,8 +15,13 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group)
     // Fewer misses than this, in one to two minutes, cost too little to be worth a finding.
     private const int MinMisses = 50;
 
-    public IEnumerable<AnalysisFinding> Advise() =>
-        group.Rows.Select(FindStaleValues).Concat(group.Rows.Select(FindMisspelledKeys)).OfType<AnalysisFinding>();
+    // A full cache is normal. A limit of L1 is worth a finding only if it concerns one in this many reads.
+    private const int ReadsPerLimitedRead = 50;
+
+    public IEnumerable<AnalysisFinding> Advise() => group.Rows.Select(FindStaleValues)
+        .Concat(group.Rows.Select(FindMisspelledKeys))
+        .Concat(FindL1Limits())
+        .OfType<AnalysisFinding>();
 
     private static string Name(PatternRow row) =>
         row.Pattern is PatternTable.OtherKeys ? "keys without a pattern" : $"'{row.Pattern}'";
@@ -47,6 +52,28 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group)
             string.Concat(pattern.Where(static each => char.IsLetterOrDigit(each) || each is '*')).ToUpperInvariant();
     }
 
-    private AnalysisFinding Create(string code, string subject, string message, string nextStep) =>
+    private IEnumerable<AnalysisFinding?> FindL1Limits() =>
+    [
+        FindL1Limit(
+            "local_memory",
+            Tally.L1Shortages,
+            "asked the owner for an object that was read shortly before, because the typed groups' L1 is full",
+            "Raise MaxTypedLocalBytes in the application."),
+        FindL1Limit(
+            "tracking_memory",
+            Tally.UntrackedL1Reads,
+            "got no L1 copy, or only one for ten seconds, because the owner cannot track more copies",
+            "Raise MemoryBytes (--memory) and the memory limit of the members, or add members."),
+    ];
+
+    private AnalysisFinding? FindL1Limit(string code, Tally tally, string cause, string nextStep)
+    {
+        long limited = group.Rows.Sum(row => row[tally]);
+        long reads = Math.Max(group.Rows.Sum(row => row.Reads), limited);
+        if (limited < Math.Max(MinMisses, reads / ReadsPerLimitedRead)) return null;
+        return Create(code, subject: null, $"{limited} of {reads} reads {cause}.", nextStep);
+    }
+
+    private AnalysisFinding Create(string code, string? subject, string message, string nextStep) =>
         new() { Code = code, Group = group.Name, Subject = subject, Message = message, NextStep = nextStep };
 }

@@ -3,47 +3,7 @@ using System.Runtime.InteropServices;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.AspNetCore.Serialization.Copying;
 
-namespace Pinyon.AspNetCore.Hybrid.Tiers;
-
-/// <summary>An in-process (L1) cache entry with a typed value.</summary>
-internal sealed class TypedL1Entry<T>(
-    HybridCall call, EntryReloadInfo? reloadInfo, L1Value<T> held, long otherBytes, long now, long timeToLive)
-    : L1Entry(call, reloadInfo, held.Size + otherBytes, now, timeToLive)
-{
-    private readonly T _value = held.Value;
-    private readonly TreeCopier<T>? _copier = held.Copier;
-    private readonly ValueCodec<T>? _codec = held.Codec;
-    private readonly ReadOnlyMemory<byte> _serialized = held.Serialized;
-    private readonly bool _isShared = held is { Copier: null, Codec: null };
-
-    /// <summary>
-    /// Gets the value for one caller, copying it if the type is mutable. Also marks the entry as recently read, which
-    /// delays its eviction.
-    /// </summary>
-    /// <returns>False if making the copy threw an exception.</returns>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryRead(out T value)
-    {
-        if (!IsVisited) IsVisited = true;
-        value = _value;
-        return _isShared || TryCopy(ref value);
-    }
-
-    private bool TryCopy(ref T value)
-    {
-        try
-        {
-            value = _copier is null ? _codec!.Read(_serialized) : _copier.Copy(value);
-            return true;
-        }
-        catch (Exception)
-        {
-            // Treat a failed copy as a miss, without reporting it. The caller then fetches the entry from the cluster
-            // again, and reports the error if that deserialization also fails.
-            return false;
-        }
-    }
-}
+namespace Pinyon.AspNetCore.L1;
 
 /// <summary>The form in which an L1 entry holds its value, so that no caller sees another caller's changes.</summary>
 /// <param name="Value">The object, unless the value is held as bytes.</param>
@@ -53,11 +13,8 @@ internal readonly record struct L1Value<T>(T Value, long Size)
     /// <summary>The most bytes of a message's headers that an entry retains, to avoid copying its value.</summary>
     private const int MaxUnusedBytes = 128;
 
-    public TreeCopier<T>? Copier { get; private init; }
-
-    public ValueCodec<T>? Codec { get; private init; }
-
-    public ReadOnlyMemory<byte> Serialized { get; private init; }
+    /// <summary>Makes each caller's object, or is null if all callers share <see cref="Value"/>.</summary>
+    public ValueCopier<T>? Copier { get; private init; }
 
     /// <summary>Holds an object that all callers share.</summary>
     public static L1Value<T> Share(T value, long size) => new(value, size);
@@ -68,8 +25,7 @@ internal readonly record struct L1Value<T>(T Value, long Size)
     /// <summary>Holds bytes that are deserialized for each caller.</summary>
     public static L1Value<T> Deserialize(ValueCodec<T> codec, ReadOnlyMemory<byte> bytes) => new(default!, bytes.Length)
     {
-        Codec = codec,
-        Serialized = IsPartOfLargerBuffer(bytes) ? bytes.ToArray() : bytes,
+        Copier = new Deserializer(codec, IsPartOfLargerBuffer(bytes) ? bytes.ToArray() : bytes),
     };
 
     /// <summary>Holds a value that was just deserialized, and that a caller may have, in its cheapest form.</summary>
@@ -81,6 +37,15 @@ internal readonly record struct L1Value<T>(T Value, long Size)
             : Deserialize(codec, bytes);
     }
 
+    /// <summary>Gets the value for one caller, copying it if the type is mutable.</summary>
+    /// <returns>False if making the copy threw an exception.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryRead(out T value)
+    {
+        value = Value;
+        return Copier is null || Copier.TryCopy(ref value);
+    }
+
     /// <summary>
     /// Returns whether retaining <paramref name="bytes"/> would also retain memory that the entry's size does not
     /// count, such as the other values of a reply to a batch.
@@ -88,4 +53,9 @@ internal readonly record struct L1Value<T>(T Value, long Size)
     private static bool IsPartOfLargerBuffer(ReadOnlyMemory<byte> bytes) =>
         !MemoryMarshal.TryGetArray(bytes, out ArraySegment<byte> part)
         || part.Array!.Length - part.Count > MaxUnusedBytes;
+
+    private sealed class Deserializer(ValueCodec<T> codec, ReadOnlyMemory<byte> bytes) : ValueCopier<T>
+    {
+        public override T Copy(T held) => codec.Read(bytes);
+    }
 }

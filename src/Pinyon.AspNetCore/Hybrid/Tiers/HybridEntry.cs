@@ -1,20 +1,18 @@
 using System.Runtime.CompilerServices;
 using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.AspNetCore.L1;
 using Pinyon.NearCaching;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
 /// <summary>
-/// The part of an in-process (L1) cache entry that does not depend on the value's type: key, version, expiration and
-/// eviction state. The entry's times are milliseconds on the clock by which entries expire.
+/// The part of a <c>HybridCache</c>'s L1 entry that does not depend on the value's type. Unlike other L1 entries, it
+/// outlives its change token, so that the owner can confirm it, and it can exist only on this instance.
 /// </summary>
-internal abstract class L1Entry
+internal abstract class HybridEntry : L1Entry
 {
-    /// <summary>
-    /// The estimated memory overhead of an entry in bytes, excluding its key and value. It covers the entry object, its
-    /// change token, and its dictionary and list nodes in the L1 cache.
-    /// </summary>
-    private const int OverheadBytes = 400;
+    /// <summary>The memory that this entry needs beyond the smallest one: its fields, and its key's string.</summary>
+    private const int ExtraBytes = 120;
 
     /// <summary>
     /// The minimum time between two attempts to start an eager refresh of the entry, in milliseconds.
@@ -28,7 +26,8 @@ internal abstract class L1Entry
     /// </summary>
     private long _uncheckedUntil;
 
-    private volatile EntryChangeToken? _changeToken;
+    /// <summary>The cache in which the entry has been stored, or null.</summary>
+    private L1Cache<string>? _cache;
 
     /// <summary>Creates an L1 entry, and computes its size and expiration times.</summary>
     /// <param name="call">The call that read or wrote the value. It provides the key and the entry options.</param>
@@ -41,13 +40,12 @@ internal abstract class L1Entry
     /// <param name="timeToLive">
     /// The remaining time to live in the cluster in milliseconds, or 0 if the entry does not expire.
     /// </param>
-    protected L1Entry(HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
+    protected HybridEntry(HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
     {
         Key = call.KeyText;
         ReloadInfo = reloadInfo;
-        Size = OverheadBytes + (sizeof(char) * Key.Length) + (call.Options.LocalSize ?? payloadSize);
-        FailSafeEndsAt = now
-            + (timeToLive == 0 ? EntryLifetime.MaxMilliseconds : Math.Min(timeToLive, EntryLifetime.MaxMilliseconds));
+        Size = OverheadBytes + ExtraBytes + ((sizeof(char) + 1) * Key.Length) + (call.Options.LocalSize ?? payloadSize);
+        FailSafeEndsAt = EntryLifetime.GetEnd(now, timeToLive);
         ExpiresAt = FailSafeEndsAt - (reloadInfo?.FailSafePeriod ?? 0);
         long localLifetime = EntryLifetime.ToMilliseconds(call.Options.LocalCacheExpiration, FailSafeEndsAt);
         RetainedUntil = Math.Min(FailSafeEndsAt, now + localLifetime + (reloadInfo?.FailSafePeriod ?? 0));
@@ -66,11 +64,7 @@ internal abstract class L1Entry
     /// </summary>
     public TableReads? Reads { get; }
 
-    /// <summary>The number of bytes that this entry counts towards the size limit of the L1 cache.</summary>
-    public long Size { get; }
-
-    /// <summary>The time at which the entry expires. After this time, only fail-safe may return its value.</summary>
-    public long ExpiresAt { get; set; }
+    public override long Size { get; }
 
     /// <summary>
     /// The time at which the fail-safe period ends. After this time, the entry's value is never returned.
@@ -98,49 +92,41 @@ internal abstract class L1Entry
     /// <summary>Whether the cluster stores an <see cref="EntryMarker"/> instead of the value.</summary>
     public bool IsLocalOnly => Checksum == 0;
 
-    /// <summary>The token of the entry's latest confirmation, or else of its creation on this instance.</summary>
-    public EntryChangeToken? ChangeToken => _changeToken;
-
     /// <summary>
     /// For an entry that exists only in this instance's L1 cache, the object that checks whether the entry's tags or
     /// the whole cache have been invalidated. Null if the entry was written to the cluster.
     /// </summary>
-    public PrivateEntryValidator? Private { get; set; }
+    public PrivateEntryValidator? Private { get; private set; }
 
-    /// <summary>
-    /// This entry's node in the L1 cache's eviction list. Guarded by the lock of <see cref="L1Cache"/>.
-    /// </summary>
-    public LinkedListNode<L1Entry>? EvictionNode { get; set; }
+    /// <summary>The earliest of the expiration, the eager refresh, and the next check of the entry's queries.</summary>
+    public override long HitUntil => Math.Min(Math.Min(_refreshAt, ExpiresAt), _uncheckedUntil);
 
-    /// <summary>
-    /// The visited flag of SIEVE eviction: true if the entry has been read since the eviction scan last passed it.
-    /// </summary>
-    public bool IsVisited { get; set; }
+    public override bool IsCurrent(long nodeTime, long now) =>
+        ChangeToken?.IsValid(nodeTime, now) ?? Private?.IsValid(this) ?? false;
 
-    /// <summary>
-    /// Returns true if the entry can be served on the fast path: it is up to date, has not expired, and is not due for
-    /// an eager refresh.
-    /// </summary>
-    /// <inheritdoc cref="IsCurrent" path="/param"/>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsHit(long nodeTime, long now) =>
-        IsCurrent(nodeTime, now) && now < _refreshAt && now < ExpiresAt && now < _uncheckedUntil;
+    /// <summary>Returns whether the entry's time in L1 has ended, or a removal by tag or prefix applies.</summary>
+    public override bool IsObsolete(long now) =>
+        now >= RetainedUntil || !(ChangeToken?.CheckRemovals() ?? Private?.IsValid(this) ?? true);
+
+    public void StoreIn(L1Cache<string> cache)
+    {
+        _cache = cache;
+        cache.Put(Key, this);
+    }
+
+    /// <summary>Makes this an entry that exists only in this instance's L1 cache, before it is stored there.</summary>
+    public void MakePrivate(PrivateEntryValidator validator)
+    {
+        ExpiresAt = Math.Min(ExpiresAt, RetainedUntil - (ReloadInfo?.FailSafePeriod ?? 0));
+        Private = validator;
+    }
 
     /// <summary>Lets the fast path serve the entry until a time that the <see cref="FreshnessRule"/> has set.</summary>
-    public void ServeUntil(long time) => Volatile.Write(ref _uncheckedUntil, Math.Min(time, RetainedUntil));
-
-    /// <summary>
-    /// Returns true if the entry is known not to have been overwritten or removed, so that the key's owner need not be
-    /// contacted.
-    /// </summary>
-    /// <param name="nodeTime">The current time on the node's clock for leases and intervals.</param>
-    /// <param name="now">The current time on the clock by which entries expire.</param>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsCurrent(long nodeTime, long now) =>
-        _changeToken?.IsValid(nodeTime, now) ?? Private?.IsValid(this) ?? false;
-
-    /// <summary>Checks the entry against the removals by tag or prefix, and returns false if any applies.</summary>
-    public bool CheckRemovals() => _changeToken?.CheckRemovals() ?? Private?.IsValid(this) ?? true;
+    public void ServeUntil(long time)
+    {
+        long until = Math.Min(time, RetainedUntil);
+        if (Interlocked.Exchange(ref _uncheckedUntil, until) != until) OnChanged();
+    }
 
     /// <summary>Updates the entry after the key's owner has confirmed that its version is the latest.</summary>
     /// <param name="changeToken">
@@ -153,19 +139,40 @@ internal abstract class L1Entry
     public void Confirm(EntryChangeToken? changeToken, bool isExpired)
     {
         if (isExpired) Expire();
-        if (changeToken is not null) _changeToken = changeToken;
+        if (changeToken is null) return;
+        ChangeToken = changeToken;
+        OnChanged();
     }
 
     /// <summary>Ends the entry's life, so that only fail-safe may return its value.</summary>
-    public void Expire() => ExpiresAt = 0;
+    public void Expire()
+    {
+        ExpiresAt = 0;
+        OnChanged();
+    }
 
     /// <summary>
     /// Returns true if the entry is due for an eager refresh and this caller should start it. At most one caller per
     /// second gets true.
     /// </summary>
+    /// <remarks>The time that this method replaces has passed, so the entry has no verdict to clear.</remarks>
     public bool TryBeginRefresh(long now)
     {
         long due = Volatile.Read(ref _refreshAt);
         return now >= due && Interlocked.CompareExchange(ref _refreshAt, now + RefreshRetryMilliseconds, due) == due;
     }
+
+    private void OnChanged() => _cache?.ClearVerdict(Key);
+}
+
+/// <summary>A <c>HybridCache</c>'s L1 entry with its value.</summary>
+internal sealed class HybridEntry<T>(
+    HybridCall call, EntryReloadInfo? reloadInfo, L1Value<T> held, long otherBytes, long now, long timeToLive)
+    : HybridEntry(call, reloadInfo, held.Size + otherBytes, now, timeToLive)
+{
+    private readonly L1Value<T> _held = held;
+
+    /// <inheritdoc cref="L1Value{T}.TryRead"/>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryRead(out T value) => _held.TryRead(out value);
 }

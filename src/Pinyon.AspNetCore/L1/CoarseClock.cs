@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Pinyon.AspNetCore.Hybrid.Calls;
+namespace Pinyon.AspNetCore.L1;
 
 /// <summary>
 /// A clock that is cheaper to read than the node's precise clock, and returns an upper bound on the current time.
