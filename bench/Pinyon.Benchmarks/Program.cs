@@ -19,6 +19,12 @@ switch (args)
     case ["groups", var name, .. var members]:
         await GroupWorkloads.ServeAsync(name, members);
         return 0;
+    case ["typed"]:
+        await new TypedWorkloads(services: null).ServeAsync();
+        return 0;
+    case ["typed", var name, var first, var second, .. var settings]:
+        await TypedWorkloads.ServeAsync(name, [first, second], settings);
+        return 0;
     case ["memorycache"]:
         await Worker.ServeAsync(workload => Task.FromResult(GroupWorkloads.CreateForMemoryCache(workload)));
         return 0;

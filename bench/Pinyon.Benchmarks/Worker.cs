@@ -8,13 +8,15 @@ namespace Pinyon.Benchmarks;
 /// The worker first prints "ready". It then answers each line "WORKLOAD CALLERS BATCH_SIZE SECONDS" with one line of
 /// JSON, a <see cref="Measurement"/>. The process stays alive between rounds, so that the driver can interleave the
 /// rounds of several caches without repeating the warm-up. The line "compiled" asks for the number of methods that the
-/// JIT compiler has compiled, and "clean-up" runs <see cref="Workload.CleanUpAsync"/> outside of a round.
+/// JIT compiler has compiled, and "clean-up" runs <see cref="Workload.CleanUpAsync"/> outside of a round. The line
+/// "count NAME" asks for a figure that is no time.
 /// </remarks>
 internal static class Worker
 {
     /// <summary>Serves requests until standard input is closed.</summary>
     /// <param name="create">Creates a workload by name and fills its cache. Called once per name.</param>
-    public static async Task ServeAsync(Func<string, Task<Workload>> create)
+    /// <param name="count">Measures a figure by name, or is null if the worker has none.</param>
+    public static async Task ServeAsync(Func<string, Task<Workload>> create, Func<string, Task<double>>? count = null)
     {
         Dictionary<string, Workload> workloads = [];
         Console.WriteLine("ready");
@@ -34,6 +36,12 @@ internal static class Worker
             }
 
             string[] fields = line.Split(' ');
+            if (fields is ["count", var figure] && count is not null)
+            {
+                Console.WriteLine(JsonSerializer.Serialize(await count(figure)));
+                continue;
+            }
+
             string name = fields[0];
             if (!workloads.TryGetValue(name, out Workload? workload))
             {

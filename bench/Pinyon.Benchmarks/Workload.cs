@@ -7,11 +7,15 @@ internal sealed class Workload
 
     private readonly Func<Round, uint, Task<List<long>>> _runCaller;
     private uint _seed;
+    private int _backgroundCalls;
 
     private Workload(Func<Round, uint, Task<List<long>>> runCaller) => _runCaller = runCaller;
 
     /// <summary>Removes what the rounds so far have left in the cache.</summary>
     public Func<Task> CleanUpAsync { get; set; } = () => Task.CompletedTask;
+
+    /// <summary>A call that a timer makes during each round, with the number of its calls so far, or null.</summary>
+    public (TimeSpan Interval, Func<int, ValueTask> Call)? Background { get; set; }
 
     /// <summary>Creates a workload that passes a random one of <paramref name="keys"/> to each operation.</summary>
     /// <remarks>Null or false is a cache miss. It fails the workload, because a miss is faster than a hit.</remarks>
@@ -38,8 +42,16 @@ internal sealed class Workload
         TimeSpan cpuBefore = Environment.CpuUsage.TotalTime;
         long start = Clock.GetTimestamp();
 
-        List<long>[] callers = await Task.WhenAll(
-            Enumerable.Range(0, round.Callers).Select(_ => _runCaller(round, ++_seed)));
+        Task<List<long>[]> running =
+            Task.WhenAll(Enumerable.Range(0, round.Callers).Select(_ => _runCaller(round, ++_seed)));
+        if (Background is var (interval, call))
+        {
+            using var timer = new PeriodicTimer(interval, Clock);
+            do await call(_backgroundCalls++);
+            while (await timer.WaitForNextTickAsync() && !running.IsCompleted);
+        }
+
+        List<long>[] callers = await running;
 
         TimeSpan elapsed = Clock.GetElapsedTime(start);
         TimeSpan cpu = Environment.CpuUsage.TotalTime - cpuBefore;

@@ -43,6 +43,7 @@ import scripts
 import shop
 import speed
 import startup
+import typed_reads
 import workloads
 from builds import ARTIFACTS, ROOT
 from rounds import Plan, progress
@@ -72,6 +73,7 @@ SECTIONS = {
     "outages": (outages.measure, ["redis-server"]),
     "quiet": (quiet.measure, ["redis-server", "unshare", "ip"]),
     "groups": (group_calls.measure, ["go"]),
+    "typed": (typed_reads.measure, []),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
     "join": (join.measure, []),
@@ -168,7 +170,7 @@ def require(programs):
 
 
 def build_pinyon(names, plan):
-    if names == ["groups"]:
+    if set(names) <= {"groups", "typed"}:
         progress("Building bench/Pinyon.Benchmarks")
         builds.dotnet_build("bench/Pinyon.Benchmarks")
     elif set(names) - HTTP_SECTIONS:

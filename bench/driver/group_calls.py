@@ -101,9 +101,9 @@ def measure_other_calls(plan: Plan) -> dict[str, Samples]:
         return results
 
 
-def warm_up(plan: Plan, worker: Worker, run: Run) -> None:
+def warm_up(plan: Plan, worker: Worker, run: Run, max_seconds: float = MAX_WARMUP_SECONDS) -> None:
     """Runs a workload until the runtime has optimized it, which takes longer on a busy machine."""
-    deadline = time.monotonic() + (0 if plan.quick else MAX_WARMUP_SECONDS)
+    deadline = time.monotonic() + (0 if plan.quick else max_seconds)
     while time.monotonic() < deadline:
         before = int(ask(worker, "compiled"))
         run(WARMUP_STEP_SECONDS)

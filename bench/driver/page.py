@@ -34,6 +34,7 @@ import shop_deployment
 import shop_traffic
 import startup
 import summary
+import typed_reads
 import workloads
 from comparison import LOSS, MIN_DIFFERENCE, MIN_PAIRED_ROUNDS, TIE, WIN, pair_rounds, spread, verdict
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM, TUNING_TRACES
@@ -678,6 +679,27 @@ def render_groups(page, data):
         for call, samples in (alone | data["other"]).items()])
 
 
+def render_typed(page, data):
+    page.prose(f"""
+        Callers read random keys of a typed group on one of two nodes, and get an immutable object of 192 bytes. Half of
+        the keys belong to the other node, unless a row says otherwise. The budgets are raised so that a million objects
+        fit. A key with a registered format is formatted and parsed at each hit. Writes and tag removals concern other
+        keys of the same group, and their CPU time in the caller's process counts. MemoryCache has no tags, so it gets
+        writes in both rows. Each time includes the measuring loop, which takes {figure(data["loop"], "cpu")}.""")
+    page.comparisons("CPU time of a hit", [compare(case, subjects, "cpu") for case, subjects in data["hits"].items()])
+    page.table(["Managed heap", *data["heap"]], [["An entry with an int key", *map(size, data["heap"].values())]])
+    page.prose(f"""
+        With default settings, a node reads {typed_reads.STEADY_KEYS:,} keys of the other node in a steady stream. It
+        has 24 typed groups, and the keys are spread over some of them.""")
+    page.table(["Groups with keys", "Reads with a round trip"],
+               [[groups, f"{share:.2%}"] for groups, share in data["trips"].items()])
+    page.prose(f"""
+        A node reads {typed_reads.BEYOND_KEYS:,} of its own keys with an L1 of {typed_reads.BEYOND_BUDGET}, which holds
+        a twelfth of them.""")
+    page.table(["CPU time", PINYON, typed_reads.NO_L1, "Ratio"],
+               [ratio_row("A read beyond L1", data["beyond"][PINYON], data["beyond"][typed_reads.NO_L1], "cpu")])
+
+
 def gap_closed(ratios, lru, optimum):
     """Returns the share of LRU's avoidable misses that a policy avoids: the mean over the traces of their means."""
     means = []
@@ -827,6 +849,7 @@ SECTIONS = {
     "hot": ("A hot key", render_hot),
     "peers": ("Peer gets and groupcache", render_peers),
     "groups": ("The calls of a group", render_groups),
+    "typed": ("Typed reads and MemoryCache", render_typed),
     "shop": ("A shop on four caches", render_shop),
     "application": ("The operations of an application", render_application),
     "dependencies": ("Automatic invalidation", render_dependencies),

@@ -92,11 +92,11 @@ class Processes:
     def start_worker(self, build, *arguments):
         return self.start_workers(["dotnet", build.worker, *arguments])[0]
 
-    def start_embedded_pair(self, build, kind="pinyon"):
+    def start_embedded_pair(self, build, kind="pinyon", settings=()):
         """Starts two applications that embed a Pinyon node each, and returns their workers."""
         names = ("caller", "owner")
         members = [f"{name}=127.0.0.1:{port}" for name, port in zip(names, free_ports(2))]
-        return self.start_workers(*(["dotnet", build.worker, kind, name, *members] for name in names))
+        return self.start_workers(*(["dotnet", build.worker, kind, name, *members, *settings] for name in names))
 
     def start_node(self, build, name, http_port, peer_port, *flags):
         """Starts a server. Like its rivals, it stores each entry once, unless `flags` ask for replicas."""
