@@ -101,7 +101,7 @@ internal static class GroupWorkloads
         return CreateForBytes(operation, local, group);
     }
 
-    /// <summary>Loads the keys, and reads them again, because an object becomes local at its first hit.</summary>
+    /// <summary>Loads the keys, and reads them again, because an own key becomes local at its first hit.</summary>
     private static async Task<TKey[]> FillAsync<TKey>(ITypedGroup<TKey, Row> group, TKey[] keys)
         where TKey : notnull
     {

@@ -22,6 +22,12 @@ switch (args)
     case ["remote-gets", var name, .. var members]:
         await RemoteGetWorkloads.ServeAsync(name, members);
         return 0;
+    case ["typed"]:
+        await new TypedWorkloads(services: null).ServeAsync();
+        return 0;
+    case ["typed", var name, var first, var second, .. var settings]:
+        await TypedWorkloads.ServeAsync(name, [first, second], settings);
+        return 0;
     case ["memorycache"]:
         await Worker.ServeAsync(workload => Task.FromResult(GroupWorkloads.CreateForMemoryCache(workload)));
         return 0;

@@ -78,7 +78,8 @@ public sealed class SharedFrameTests
         L2Cache l2 = Callers[0].Api.L2;
 
         (L2Result Result, CacheException? Error)[][] results =
-            await Task.WhenAll(batches.Select(keys => l2.LoadManyAsync(keys, isForL1: false, default).AsTask()));
+            await Task.WhenAll(batches.Select(keys =>
+                l2.LoadManyAsync([.. keys.Select(key => new L2Request(key, IsForL1: false))], default).AsTask()));
 
         FrameCount.ShouldBe(1);
         results.SelectMany(batch => batch).Select(each => each.Error is null ? each.Result.Entry?.Status : null)

@@ -106,8 +106,10 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
 
     /// <summary>Reads entries with one request to each owner, as with <see cref="L2Request.Loads"/>.</summary>
     public ValueTask<(L2Result Result, CacheException? Error)[]> LoadManyAsync(
-        CacheKey[] keys, bool isForL1, CancellationToken cancellationToken) => ReadManyAsync(
-        PeerOperation.Load, Array.ConvertAll(keys, key => new PeerItem(key) { IsForL1 = isForL1 }), cancellationToken);
+        L2Request[] requests, CancellationToken cancellationToken) => ReadManyAsync(
+        PeerOperation.Load,
+        Array.ConvertAll(requests, request => new PeerItem(request.Key) { IsForL1 = request.IsForL1 }),
+        cancellationToken);
 
     /// <summary>Runs this node's loader for one caller and a key of any owner, and stores nothing.</summary>
     /// <exception cref="CacheException">The load has failed, has timed out, or has got no permit.</exception>
@@ -160,7 +162,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         L2Result reply;
         if (loads)
         {
-            CacheEntry? entry = await router.Getter.GetAsync(item.Key, loads, streams: false, options: null, token);
+            CacheEntry? entry = await router.Getter.GetAsync(item.Key, loads, ReadMode.Copy, options: null, token);
             reply = new(entry, entry is not null, IsExpired: false, entry?.Bytes.Length ?? 0, ChangeToken: null);
         }
         else
@@ -170,7 +172,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
             ValueTask<PeerResult> read = router.Frames.SendAsync(
                 PeerOperation.Get, item, streams: false, static result => result, token, asksForCopies: false);
             PeerResult result = await (watch?.CompleteAsync(read, ResultTags.ForSingle) ?? read);
-            if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
+            if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException(result.Type);
             reply = ToResult(result, changeToken: null);
         }
 
