@@ -172,8 +172,8 @@ def ask_about_groups(page: Questions) -> None:
     page.prose("""
         In these tests, each cache is a library in the caller's process. For a remote get, a second process owns the
         key, and no cache keeps local copies. groupcache sends one HTTP request for each key, whereas Pinyon
-        [combines the gets of concurrent callers](../internals/peer-protocol.md#shared-frames), except those of
-        HybridCache and typed groups, so the remote rows apply only to groups of bytes. The other rows give the CPU time
+        [combines the gets of concurrent callers](../internals/peer-protocol.md#shared-frames), except those that
+        ask for an L1 copy or a load lease. The remote rows measure groups of bytes. The other rows give the CPU time
         of one caller's local hit. Pinyon's typed groups return a shared object, as the other caches do, but a get of
         bytes copies its value out of native memory.""")
     page.compare("Operation", GROUP_ROWS)

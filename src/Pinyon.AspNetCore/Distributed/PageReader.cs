@@ -63,7 +63,7 @@ internal sealed class PageReader(CacheGroup group, long maxLocalBytes) : IDispos
 
         long expiresAt = EntryLifetime.GetEnd(now, TimeMath.ToMilliseconds(found.TimeToLive));
         var page = new Page(GroupBuffers.ToArray(group, found)!, reads?.Shift(expiresAt));
-        var held = L1Value<Page>.Share(page, page.Bytes.Length + (sizeof(char) * key.Length));
+        var held = L1Value<Page>.Share(page, page.Bytes.Length);
         if (result.ChangeToken is { } token) _l1.Fill(key, token, held, expiresAt);
         return page;
     }

@@ -9,7 +9,8 @@ namespace Pinyon.AspNetCore.L1;
 
 /// <summary>
 /// The in-process (L1) cache of one group's objects, for a <c>HybridCache</c>, a typed group or the output cache. It
-/// decides what is a hit, takes the owners' replies, and regularly frees obsolete entries. Reads are lock-free.
+/// decides what is a hit, takes the owners' replies, and regularly frees obsolete entries. Reads are lock-free
+/// unless they meet a writer.
 /// </summary>
 /// <typeparam name="TKey">A string, or another type that <see cref="L1Key"/> allows.</typeparam>
 internal sealed class L1Cache<TKey> : L1Budget.IEvictable, IDisposable
@@ -137,7 +138,7 @@ internal sealed class L1Cache<TKey> : L1Budget.IEvictable, IDisposable
         if (_removals.HasPending) return true;
         if (!_budget.RecordMiss((uint)storedKey.Hash ^ _salt)) return false;
 
-        if (ReportsShortage) _analyzer.Record(storedKey.Bytes.Span, Tally.L1Shortages);
+        if (ReportsShortage) _analyzer.RecordShortage(storedKey.Bytes.Span, Tally.L1Shortages);
         return true;
     }
 
@@ -150,7 +151,8 @@ internal sealed class L1Cache<TKey> : L1Budget.IEvictable, IDisposable
     {
         long nodeTime = _l2.Time.Now;
         if (!token.IsValid(nodeTime, _l2.GetEntryTime(nodeTime))) return false;
-        Put(key, new L1Entry<T>(token, held, expiresAt));
+        long keyBytes = key is string text ? sizeof(char) * text.Length : 0;
+        Put(key, new L1Entry<T>(token, held with { Size = held.Size + keyBytes }, expiresAt));
         return true;
     }
 

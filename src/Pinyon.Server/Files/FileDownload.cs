@@ -28,6 +28,7 @@ internal sealed class FileDownload(
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
     private Task<ValueStream>? _part;
+    private Task _endCheck = Task.CompletedTask;
     private bool _hasLeftSlices;
     private bool _isDisposed;
 
@@ -50,8 +51,19 @@ internal sealed class FileDownload(
     public override bool IsInStore => true;
 
     /// <summary>Waits for the first bytes without a retry, while a failure can still get a status.</summary>
+    /// <param name="checksEnd">
+    /// Whether to wait for the last slice too. A download that has ended early leaves only the first slices cached. If
+    /// the file has changed since, they would be sent before an abort, and a client that resumes would mix two files.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="FileChangedException">The file must be described again.</exception>
-    public Task StartAsync(CancellationToken cancellationToken) => GetPart().WaitAsync(cancellationToken);
+    public async Task StartAsync(bool checksEnd, CancellationToken cancellationToken)
+    {
+        Task first = GetPart();
+        if (checksEnd && Slices is not null) _endCheck = CheckEndAsync(Slices);
+        await first.WaitAsync(cancellationToken);
+        await _endCheck.WaitAsync(cancellationToken);
+    }
 
     protected override async ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
@@ -97,6 +109,16 @@ internal sealed class FileDownload(
             _hasLeftSlices = true;
         }
 
+        return await OpenOriginAsync(position);
+    }
+
+    private async Task CheckEndAsync(SliceReader slices)
+    {
+        if (!await slices.ExistsAsync(End - 1)) await (await OpenOriginAsync(End - 1)).DisposeAsync();
+    }
+
+    private async Task<ValueStream> OpenOriginAsync(long position)
+    {
         if (!MayLoad) throw new FileChangedException("A slice is not cached, and the read may not load it");
         FileRange rest = range with { Start = position, End = End };
         if (await OriginStream.OpenAsync(origin, rest, time, ended.Token) is { } direct) return direct;
@@ -116,6 +138,7 @@ internal sealed class FileDownload(
         {
             await ended.CancelAsync();
             if (_part is Task opening) await opening.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _endCheck.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             ClosePart();
             if (Slices is not null) await Slices.DisposeAsync();
             origin.Release();

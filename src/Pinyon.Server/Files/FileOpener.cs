@@ -48,6 +48,9 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         return found is { } value ? new CacheEntryStream(value, read.Range.Start) : null;
     }
 
+    private static bool IsJustConfirmed(CacheEntryStatus status) =>
+        status is CacheEntryStatus.Loaded or CacheEntryStatus.Revalidated;
+
     /// <summary>Removes a key's description. Returns false if another reader has removed or replaced it.</summary>
     private static async Task<bool> TryRemoveAsync(CacheGroup group, CacheKey key, FileDescription file)
     {
@@ -95,7 +98,8 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         try
         {
             bool needsBytes = start < end && read.NeedsBytes?.Invoke(value) is not false;
-            if (needsBytes) await download.StartAsync(cancellationToken);
+            bool checksEnd = !IsJustConfirmed(entry.Status) && (end - 1) / file.SliceLength > start / file.SliceLength;
+            if (needsBytes) await download.StartAsync(checksEnd, cancellationToken);
             return value;
         }
         catch
@@ -115,7 +119,7 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         CacheGroup? slices = isSliced ? node.Api.Groups.OpenSlices(group.Name) : null;
 
         // An older description waits for its first slice, so that a changed file is noticed before the response starts.
-        bool usesHead = end <= file.Head.Length || status is CacheEntryStatus.Loaded or CacheEntryStatus.Revalidated;
+        bool usesHead = end <= file.Head.Length || IsJustConfirmed(status);
         var ended = new CancellationTokenSource();
         var range = new FileRange(read.Key, file.Version, start, file.Length);
         return new FileDownload(range, origin.Acquire(), ended, time, node.Api.Tasks)

@@ -77,6 +77,14 @@ internal sealed class SliceReader(
         return slice;
     }
 
+    /// <summary>Returns whether the slice with a position is cached or can be loaded.</summary>
+    public async Task<bool> ExistsAsync(long position)
+    {
+        (long index, long offset) = Math.DivRem(position, file.SliceLength);
+        await using ValueStream? slice = await OpenSliceAsync(index, (int)offset);
+        return slice is not null;
+    }
+
     public ValueTask DisposeAsync()
     {
         ReleaseCurrent();

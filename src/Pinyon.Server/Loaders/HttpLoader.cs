@@ -143,7 +143,9 @@ internal sealed class HttpLoader : IOriginLoader, IFileOrigin
         if (files is not null && await FetchFileAsync(load, files) is { } file) return file;
         if (maxLength < _options.MaxBytes && await FetchValueAsync(load, _options.MaxBytes) is { } whole) return whole;
 
-        string cause = load.Obstacle is null ? "" : $", and cannot be loaded in slices, because {load.Obstacle}";
+        string cause = load.Obstacle is null
+            ? ""
+            : $", and cannot be loaded in slices, because {load.Obstacle}. Raise max-value-size to load it whole";
         return LoadResult.Failed(
             $"The origin's response has more than {_options.MaxBytes} bytes (max-value-size){cause}.");
     }

@@ -158,6 +158,19 @@ public sealed class BudgetTests(ITestOutputHelper output)
         });
 
     [Fact]
+    public void A_string_key_counts_as_text_and_as_bytes() => VirtualCluster.Run(
+        nodes: 1,
+        pinyon => pinyon.AddGroup("texts", (string id, CancellationToken _) => Task.FromResult<string?>("x")),
+        async cluster =>
+        {
+            var texts = cluster.Nodes[0].Get<ITypedGroup<string, string>>();
+
+            for (int i = 0; i < 2; i++) await texts.GetAsync(new string('k', 2_000));
+
+            GetBudget(cluster.Nodes[0]).Bytes.ShouldBeInRange(6_000, 6_500);
+        });
+
+    [Fact]
     public void An_expired_page_is_freed_without_another_read() => VirtualCluster.Run(
         nodes: 1,
         pinyon => pinyon.AddOutputCache(),

@@ -59,6 +59,15 @@ public sealed class ChangingFileTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_cached_start_of_a_file_that_was_replaced_is_not_sent()
+    {
+        await _server.Rest.SendAsync($"GET {Key}", null, $"Range: bytes=0-{3 * SliceLength}");
+        _origin.Files["f"] = _new;
+
+        await _server.ShouldServeAsync(_new);
+    }
+
+    [Fact]
     public async Task Servers_with_different_ETags_are_reported()
     {
         _origin.BeforeBody = async context => context.Response.Headers.ETag = $"\"{_origin.Requests.Count}\"";

@@ -24,6 +24,8 @@ internal sealed class GroupAnalyzer(
     private readonly Sampler _loads = new();
     private readonly Sampler _requests = new();
     private readonly Sampler _faults = new();
+    private readonly Sampler _shortages = new();
+    private readonly StripedCounter _shortageCount = new();
     private readonly StripedCounter _faultCount = new();
     private readonly StripedCounter _copyHitCount = new();
     private readonly StripedCounter _missCount = new();
@@ -90,7 +92,14 @@ internal sealed class GroupAnalyzer(
         if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit, slot);
     }
 
-    /// <summary>Counts a failed read, a failed load, a stale answer, or a read that L1 had no space for.</summary>
+    /// <summary>Counts a read that L1 had no space for. Its own sampler keeps rare failures exact.</summary>
+    public void RecordShortage(ReadOnlySpan<byte> key, Tally tally)
+    {
+        if (!_shortages.Selects(_shortageCount.Increment())) return;
+        using (_lock.Enter()) AddLocked(Current.Table.GetRow(key), tally, _shortages.TakeWeight());
+    }
+
+    /// <summary>Counts a failed read, a failed load or a stale answer.</summary>
     public void Record(ReadOnlySpan<byte> key, Tally tally)
     {
         if (!_faults.Selects(_faultCount.Increment())) return;
@@ -184,7 +193,7 @@ internal sealed class GroupAnalyzer(
     {
         using (_lock.Enter())
         {
-            ReadOnlySpan<Sampler> samplers = [_hits, _misses, _loads, _requests, _faults];
+            ReadOnlySpan<Sampler> samplers = [_hits, _misses, _loads, _requests, _faults, _shortages];
             foreach (Sampler sampler in samplers) sampler.Tick();
             _current?.Table.TrimIfFull();
             AdvanceLocked();

@@ -380,7 +380,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         if (CopiesRepeatedReads) RepeatedReads.RecordHit(key.Hash, entry.RemoveAt, now);
     }
 
-    private void RecordUntracked(in CacheKey key) => _analyzer.Record(key.Bytes.Span, Tally.UntrackedL1Reads);
+    private void RecordUntracked(in CacheKey key) => _analyzer.RecordShortage(key.Bytes.Span, Tally.UntrackedL1Reads);
 
     private void RecordRead(in PeerItem item, in PeerResult result, long now)
     {

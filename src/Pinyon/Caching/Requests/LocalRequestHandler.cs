@@ -13,7 +13,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
             call.Operation, localGroup.Name, CreateHeader(call, batch.Target), call.GetItems(batch.Indexes));
         var caller = new Caller(Budget: null, call.StreamsLargeValue);
         ValueTask<OperationResults> running = localGroup.Executor.ExecuteAsync(request, caller, cancellationToken);
-        bool waitsForLoader = call.Operation is PeerOperation.Load && !running.IsCompleted;
+        bool leavesThread = !running.IsCompleted
+            && (call.Operation is PeerOperation.Load || request.Items is [{ WantsLoadLease: true }]);
         PeerResult[] results;
         try
         {
@@ -26,8 +27,9 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
         }
         finally
         {
-            // Leave the loader's thread, which a caller that blocks after its await would otherwise occupy.
-            if (waitsForLoader) await IoThread.LeaveAsync();
+            // Leave the thread that has ended the wait, which a factory, or a caller that blocks after its await, would
+            // otherwise occupy. It is a loader's thread, or has further requests to wake.
+            if (leavesThread) await IoThread.LeaveAsync();
         }
 
         for (int i = 0; i < results.Length; i++)
