@@ -37,7 +37,7 @@ public sealed class SlicedFileTests
     {
         await using FileOrigin old = await FileOrigin.StartAsync();
         await using FileOrigin next = await FileOrigin.StartAsync();
-        await using LocalCluster cluster = LocalCluster.WithFreePorts(3);
+        await using var cluster = LocalCluster.WithFreePorts(3);
         FileOrigin[] origins = [next, old, old];
         await Task.WhenAll(cluster.Nodes.Select((node, i) => node.StartAsync(
             cluster.Nodes, "--groups", $"files={origins[i].Address}/{{key}};slice-threshold=1MB", "--memory", "32MB")));

@@ -70,7 +70,7 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
 
         // 1. The owner's description is of no use if this node has another origin, as during a change of the
         //    configuration, or its own copy of a directory. This node then loads the key for its client alone.
-        FileDescription? file = FileDescription.Decode(entry.Bytes);
+        var file = FileDescription.Decode(entry.Bytes);
         if (file?.Source != IFileOrigin.HashSource(origin.Loader.Identity, read.Key))
         {
             if (!read.Load) return null;

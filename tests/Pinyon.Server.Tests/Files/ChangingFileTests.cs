@@ -176,7 +176,9 @@ public sealed class ChangingFileTests : IAsyncLifetime
         {
             if (isPrivate) context.Response.Headers.CacheControl = "private";
             string range = context.Request.Headers.Range.ToString();
-            bool isTarget = isPrivate ? range == $"bytes=0-{_old.Length - 1}" : range.StartsWith("bytes=524288-");
+            bool isTarget = isPrivate
+                ? range == $"bytes=0-{_old.Length - 1}"
+                : range.StartsWith("bytes=524288-", StringComparison.Ordinal);
             if (!isTarget || Interlocked.Increment(ref failures) > 2) return;
 
             context.Response.StatusCode = failure is "status" ? 503 : 206;
