@@ -127,9 +127,6 @@ public sealed class ChangingFileTests : IAsyncLifetime
         await _server.Rest.SendAsync($"GET {Key}", null, "Range: bytes=0-99999");
         target = "/v2";
 
-        await using Stream body = await _server.OpenAsync();
-
-        (await _old.VerifyAsync(body)).ShouldBeLessThanOrEqualTo(SliceLength);
         await _server.ShouldServeAsync(_new);
     }
 

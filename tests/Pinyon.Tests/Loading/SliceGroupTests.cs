@@ -80,6 +80,7 @@ public sealed class SliceGroupTests
         await FillAsync(other);
 
         LocalGroup slices = cluster['a'].GetLocalGroup($"{Name} (slices)");
+        slices.Statistics.BudgetBytes.ShouldBe(0);
         other.Statistics.UsedBytes.ShouldBeGreaterThan(other.Statistics.BudgetBytes * 3 / 4);
         slices.Statistics.UsedBytes.ShouldBeInRange(1 << 20, cluster.On('a').Statistics.UsedBytes * 3 / 4);
 

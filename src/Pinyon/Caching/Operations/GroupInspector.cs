@@ -42,7 +42,7 @@ internal sealed class GroupInspector(
         Store = store.Statistics,
         NearCache = group.NearCache?.Statistics ?? default,
         Replicas = group.Replicas.Statistics,
-        BudgetBytes = share.GuaranteedBytes,
+        BudgetBytes = group.Parent is null ? share.GuaranteedBytes : 0,
         MaxUnevictableBytes = group.Options.EvictionScope is EvictionScope.All ? 0 : share.MaxUnevictableBytes,
         UnstoredCopies = group.UnstoredCopies.Total,
     };

@@ -132,7 +132,7 @@ internal sealed record HealthProblem(string Code, string Message)
         UncachedOrigin =>
             "Make the origin send a max-age, or set the option that the message names. To accept the origin's headers "
             + "without this warning, set override-cache-headers=off.",
-        OriginQuirk => "Change the group's settings as the message says.",
+        OriginQuirk => "Change the group's settings or its origin, as the message says.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",
         UnstoredCopies => "Raise --memory on the affected members, and write the lost entries again.",
         DroppedEntries =>
