@@ -45,7 +45,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
 
     private readonly string _directory = Path.GetFullPath(directory);
 
-    /// <summary>Reads the large files. Each directory has its own threads, so a stuck disk stops no other one.</summary>
+    /// <summary>Reads the large files. Each directory has its own threads, so a stuck disk stops no other.</summary>
     private readonly DedicatedThreadScheduler _streamThreads = new("Pinyon files", MaxStreamThreads);
 
     /// <summary>The files that count as missing.</summary>

@@ -60,7 +60,7 @@ public sealed class SlowLoadTests
     public void The_timeout_of_a_loader_that_reports_progress_counts_silence(int pause, string text, int duration)
     {
         VirtualOrigin running = null!;
-        VirtualOrigin.Run(nodes: 3, group => (group.ReportsProgress, group.Loader) = (true, TrickleAsync), async origin =>
+        VirtualOrigin.Run(nodes: 3, web => (web.ReportsProgress, web.Loader) = (true, TrickleAsync), async origin =>
         {
             running = origin;
 

@@ -224,7 +224,7 @@ internal sealed class ReplicaStore(
         }
     }
 
-    /// <summary>Replaces the descriptions of files by removals, for a member of protocol 4, which rejects them.</summary>
+    /// <summary>Replaces the descriptions of files by removals, because a member of protocol 4 rejects them.</summary>
     public void OmitFiles(PeerItem[] items)
     {
         foreach (ref PeerItem item in items.AsSpan())
