@@ -46,7 +46,7 @@ public sealed class DetailCodecsTests
         Validate(PeerOperation.CommitRemoval, new RemovalStep(1, [], [.. Enumerable.Repeat("group", 64)]))
             .ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.Publish, new ChannelScope((SubscriptionKind)4)).ShouldBe(ProtocolError.BadDetail);
-        Validate(PeerOperation.Scan, new PeerScan(0, 1) { Type = EntryType.List + 1 })
+        Validate(PeerOperation.Scan, new PeerScan(0, 1) { Type = EntryType.File + 1 })
             .ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.ReportReads, new ReadReport(0, AccessFrequency.Once, 0))
             .ShouldBe(ProtocolError.BadDetail);

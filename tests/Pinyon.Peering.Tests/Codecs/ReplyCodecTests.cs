@@ -76,7 +76,7 @@ public sealed class ReplyCodecTests
 
         Validate(found).ShouldBe(ProtocolError.None);
         Validate(found with { Status = (PeerStatus)99 }).ShouldBe(ProtocolError.UnknownStatus);
-        Validate(found with { Type = EntryType.List + 1 }).ShouldBe(ProtocolError.Unsupported);
+        Validate(found with { Type = EntryType.File + 1 }).ShouldBe(ProtocolError.Unsupported);
         Validate(found with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
         Validate(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
         Validate(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);

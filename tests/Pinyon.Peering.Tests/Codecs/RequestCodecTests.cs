@@ -209,7 +209,7 @@ public sealed class RequestCodecTests
         JudgeSet(item with { ContentType = new string('a', 255) }).ShouldBe(ProtocolError.None);
         JudgeSet(item with { ContentType = new string('a', 256) }).ShouldBe(ProtocolError.Malformed);
         JudgeSet(item with { Type = EntryType.List }).ShouldBe(ProtocolError.None);
-        JudgeSet(item with { Type = EntryType.List + 1 }).ShouldBe(ProtocolError.Unsupported);
+        JudgeSet(item with { Type = EntryType.File + 1 }).ShouldBe(ProtocolError.Unsupported);
         JudgeSet(item with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
         JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Expire) }).ShouldBe(ProtocolError.WrongDetail);
         JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(ProtocolError.WrongDetail);

@@ -81,7 +81,9 @@ public sealed class StreamingResponseTests
         ReadResult buffered = await pipe.Reader.ReadAsync(TestContext.Current.CancellationToken);
         buffered.Buffer.Length.ShouldBeLessThanOrEqualTo(64 << 10);
         await pipe.Reader.CompleteAsync();
-        await sending;
+
+        // Further chunks of bytes could be the slices of a file, which must not be loaded for a client that has left.
+        await (isText ? sending : Assert.ThrowsAsync<ConnectionAbortedException>(() => sending));
     }
 
     [Fact]
