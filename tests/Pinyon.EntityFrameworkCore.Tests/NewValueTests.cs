@@ -12,6 +12,7 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
     [Fact]
     public async Task The_read_has_the_same_text_for_every_row_and_fetches_only_columns_that_can_be_tags()
     {
+        await FailToCompareKeyAsync();
         await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.PostgreSql));
         await using ShopContext db = shop.Open();
         List<string> reads = [];
@@ -173,6 +174,20 @@ public sealed class NewValueTests(Databases databases) : IClassFixture<Databases
 
     private static Task<int> CountExpensiveAsync(Shop shop, int shelf) => shop.ReadAsync(
         $"shelf:{shelf}", db => db.Offers.Where(offer => offer.Shelf == shelf && offer.Cents > 900).ToList().Count);
+
+    // PostgreSQL has the same error code for this as for a type without a binary format, which a model remembers.
+    private async Task FailToCompareKeyAsync()
+    {
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(DatabaseKind.PostgreSql));
+        await using ShopContext admin = shop.OpenUnobserved();
+        await admin.Database.GetDbConnection().ExecuteAsync("""
+            ALTER TABLE "Offers" ALTER "Id" DROP IDENTITY; ALTER TABLE "Offers" ALTER "Id" TYPE text
+            """);
+        await using ShopContext db = shop.Open();
+        Offer other = await admin.Offers.Select(each => new Offer { LabelId = each.LabelId }).FirstAsync();
+        db.Add(new Offer { Id = 20, BrandId = 1, LabelId = other.LabelId });
+        await db.SaveChangesAsync();
+    }
 
     private static async Task SetPriceAsync(Shop shop, int id, bool usesOtherModel)
     {

@@ -106,7 +106,10 @@ internal sealed class NewValueQuery
     public void Fail(Exception error)
     {
         KnownColumns.Remove(_table);
-        if (error is DbException { SqlState: UndefinedFunction }) TablesWithTextOnlyType.TryAdd(_table, null);
+
+        // A missing operator has the same code, but also a position in the statement.
+        bool isTextOnly = error is DbException { SqlState: UndefinedFunction } && !error.Data.Contains("Position");
+        if (isTextOnly) TablesWithTextOnlyType.TryAdd(_table, null);
     }
 
     private string FormatCondition(DbCommand command, string key)
