@@ -50,6 +50,17 @@ public sealed class GroupOptions
     public BatchCacheLoader? BatchLoader { get; set; }
 
     /// <summary>
+    /// Returns the partition of a key, such as its tenant. Keys of different partitions never share a call of the
+    /// <see cref="BatchLoader"/>. Keys of one partition that wait for a permit share a call, whoever asked for them. A
+    /// key whose partition is null shares a call only with such keys of the same batch. The function must not block.
+    /// </summary>
+    /// <remarks>
+    /// The default is null, so that no loads merge. <c>AddBatchGroup</c> sets a function if its keys are integers,
+    /// GUIDs, enums, dates or tuples. The partition of a tuple consists of all its parts but the last.
+    /// </remarks>
+    public Func<CacheKey, string?>? MergeLoadsBy { get; set; }
+
+    /// <summary>
     /// Any text that identifies the loader's source and format, such as <c>v2</c>. A value that was loaded under
     /// another text is a miss, so change it to reload all values after a deployment. The default is null: loaded values
     /// are served whichever loader has stored them.
