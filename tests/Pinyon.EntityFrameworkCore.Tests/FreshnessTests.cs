@@ -267,6 +267,7 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
 
     private static async Task ShouldBeFreshAsync(Shop shop, string step)
     {
+        List<string> results = [];
         foreach ((string Name, int Id) read in Reads)
         {
             await using ShopContext db = shop.Open();
@@ -278,6 +279,17 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
                 if (!TypedReads.Contains(read)) continue;
                 (await ReadTypedAsync(shop, read, instance)).ShouldBe(fresh, $"the loaded {read} after {step}");
             }
+
+            if (TypedReads.Contains(read)) results.Add(fresh);
+        }
+
+        // These reads are concurrent, so their loads merge, in other combinations on each instance.
+        for (int instance = 0; instance < 3; instance++)
+        {
+            ITypedGroup<(int, int), LocalResult> group = shop.Get<ITypedGroup<(int, int), LocalResult>>(instance);
+            LocalResult?[] objects =
+                await Task.WhenAll(results.Select((_, position) => group.GetAsync((position % 2, position)).AsTask()));
+            objects.Select(each => each!.Text).ShouldBe(results, $"the local objects after {step}");
         }
     }
 
@@ -291,5 +303,27 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
                 Interlocked.Increment(ref _typedLoads);
                 return Task.FromResult(Run(db, TypedReads[position]) is { Length: > 0 } result ? result : null);
             });
+            pinyon.AddBatchGroup<(int, int), ShopContext, LocalResult>("objects", LoadObjectsAsync, group =>
+            {
+                group.MaxConcurrentLoads = 2;
+                group.LoadTimeout = TimeSpan.FromMinutes(2);
+            });
         });
+
+    private static Task<Dictionary<(int, int), LocalResult>> LoadObjectsAsync(
+        IReadOnlyList<(int Tenant, int Position)> keys, ShopContext db, CancellationToken cancellationToken)
+    {
+        keys.ShouldAllBe(key => key.Tenant == keys[0].Tenant);
+        return Task.FromResult(keys.ToDictionary(key => key, key =>
+        {
+            db.ChangeTracker.Clear();
+            return new LocalResult(Run(db, TypedReads[key.Position]));
+        }));
+    }
+
+    /// <summary>An object that JSON cannot create, so that each instance keeps its own.</summary>
+    private sealed class LocalResult(string result)
+    {
+        public string Text { get; private set; } = result;
+    }
 }

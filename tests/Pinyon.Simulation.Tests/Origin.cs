@@ -32,4 +32,7 @@ internal sealed record Origin
 
     /// <summary>Whether the missing keys of a batch are loaded with one call.</summary>
     public bool TakesMany { get; init; }
+
+    /// <summary>Whether a node makes only one call at a time, so that the loads of different callers merge.</summary>
+    public bool MergesLoads { get; init; }
 }

@@ -54,6 +54,19 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
         nearCache.Hits.ShouldBeGreaterThan(0);
     }
 
+    [Theory]
+    [InlineData("calm")]
+    [InlineData("everything")]
+    public void Writes_and_merged_loads_from_a_faulty_origin_are_linearizable(string name)
+    {
+        Scenario scenario = With(name, Bad with { TakesMany = true, MergesLoads = true }) with { Keys = 12 };
+
+        Operation[] operations = [.. Seeds.Fewer.SelectMany(seed => Simulation.Run(scenario, seed))];
+
+        output.WriteLine($"{Seeds.Fewer.Count()} seeds, {Summarize(operations)}");
+        operations.ShouldContain(load => load.Kind == OperationKind.Load && load.Outcome == OperationOutcome.Failed);
+    }
+
     [Fact]
     public void Without_faults_a_key_is_reloaded_only_after_a_write()
     {

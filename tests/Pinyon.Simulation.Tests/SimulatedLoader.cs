@@ -24,6 +24,12 @@ internal sealed class SimulatedLoader(
     {
         group.Loader = (key, _, _) => LoadAsync(key);
         group.BatchLoader = origin.TakesMany ? LoadManyAsync : null;
+        if (origin.MergesLoads)
+        {
+            group.MergeLoadsBy = static _ => "";
+            group.MaxConcurrentLoads = 1;
+        }
+
         group.LoadTimeout = origin.Timeout;
         if (origin.HasFallbacks) group.StaleIfError = TimeSpan.FromSeconds(30);
         if (origin.ChangesWithUpgrades) group.OriginVersion = $"{process.Protocol}";

@@ -24,6 +24,7 @@ builder.AddPinyon(options => options.MemoryBytes = 64 << 20)
     })
     .AddTypedGroup<Item, ItemLoader>("items")
     .AddTypedGroup<Note>("notes")
+    .AddBatchGroup<Guid, ItemContext, Order>("orders", Order.LoadAsync)
     .AddDistributedCache()
     .AddOutputCache()
     .AddEntityFrameworkCore<ItemContext>()
@@ -44,6 +45,9 @@ app.MapPut("/pages/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/pages/{key}", GetRowAsync).CacheOutput(policy => policy.Expire(lifetime));
 app.MapPut("/items/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/items/{key}", async (string key, ITypedGroup<Item> items) => (await items.GetAsync(key))?.Number);
+app.MapPut("/orders/{key}/{number:int}", SaveRowAsync);
+app.MapGet("/orders/{key}", async (string key, ITypedGroup<Guid, Order> orders) =>
+    (await orders.GetAsync(Order.ToKey(key)))?.Number);
 
 app.MapPut("/notes/{key}/{number:int}", async (string key, int number, ITypedGroup<Note> notes) =>
     await notes.SetAsync(key, new Note(number)));

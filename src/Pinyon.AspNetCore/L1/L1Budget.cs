@@ -54,8 +54,11 @@ internal sealed class L1Budget(long maxBytes, int maxEntries = int.MaxValue)
     /// <summary>Whether one more entry of the average size would cause an eviction.</summary>
     public bool IsFull => Count >= maxEntries || maxBytes - Bytes < Bytes / Math.Max(Count, 1);
 
+    /// <summary>The size of the largest entry that is stored, in bytes.</summary>
+    public long MaxEntrySize => maxBytes / MaxEntrySizeDivisor;
+
     /// <summary>Returns whether an entry of <paramref name="size"/> bytes is small enough to be stored.</summary>
-    public bool Fits(long size) => maxEntries > 0 && maxBytes > 0 && size <= maxBytes / MaxEntrySizeDivisor;
+    public bool Fits(long size) => maxEntries > 0 && maxBytes > 0 && size <= MaxEntrySize;
 
     /// <summary>Adds a cache, and returns a number that tells its keys from the equal keys of other caches.</summary>
     public uint Add(IEvictable cache)

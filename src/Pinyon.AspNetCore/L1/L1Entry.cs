@@ -52,15 +52,16 @@ internal abstract class L1Entry
 }
 
 /// <summary>The copy of an owner's entry, which never changes: a typed group's object, or a page.</summary>
-internal sealed class L1Entry<T> : L1Entry
+internal class L1Entry<T> : L1Entry
 {
     private readonly L1Value<T> _held;
 
-    public L1Entry(EntryChangeToken changeToken, in L1Value<T> held, long expiresAt)
+    public L1Entry(EntryChangeToken? changeToken, in L1Value<T> held, long expiresAt)
     {
         ChangeToken = changeToken;
         ExpiresAt = expiresAt;
-        _held = held with { Size = held.Size + OverheadBytes + changeToken.Key.Length + changeToken.Tags.Length };
+        int tokenBytes = changeToken is null ? 0 : changeToken.Key.Length + changeToken.Tags.Length;
+        _held = held with { Size = held.Size + OverheadBytes + tokenBytes };
     }
 
     public override long Size => _held.Size;

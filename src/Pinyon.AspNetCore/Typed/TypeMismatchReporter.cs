@@ -13,6 +13,7 @@ internal sealed partial class TypeMismatchReporter(string group, IMeterFactory m
     private readonly ILogger _logger = new NonThrowingLogger(loggers.CreateLogger("Pinyon.TypedGroup"));
     private int _hasLogged;
     private int _hasLoggedLoss;
+    private int _hasLoggedLocal;
 
     public void Report(Type requested)
     {
@@ -20,11 +21,22 @@ internal sealed partial class TypeMismatchReporter(string group, IMeterFactory m
         if (Interlocked.Exchange(ref _hasLogged, 1) == 0) LogMismatch(_logger, group, requested);
     }
 
-    /// <summary>Logs the first loaded object that serialization would have damaged.</summary>
+    /// <summary>Logs the first loaded object that can be neither shared nor kept.</summary>
     public void ReportLoss(string loss)
     {
         if (Interlocked.Exchange(ref _hasLoggedLoss, 1) == 0) LogLoss(_logger, group, loss);
     }
+
+    /// <summary>Logs the first loaded object that is kept only in this instance.</summary>
+    public void ReportLocal(string loss)
+    {
+        if (Interlocked.Exchange(ref _hasLoggedLocal, 1) == 0) LogLocal(_logger, group, loss);
+    }
+
+    [LoggerMessage(EventId = 607, Level = LogLevel.Information, Message =
+        "The group '{Group}' caches its objects in each instance that loads them. To load them only once in the "
+        + "cluster, let the serializer restore them. {Reason}")]
+    private static partial void LogLocal(ILogger logger, string group, string reason);
 
     [LoggerMessage(EventId = 605, Level = LogLevel.Warning, Message =
         "The group '{Group}' has to call its loader for every read. {Reason}")]

@@ -123,14 +123,14 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         CacheGroup group = GetGroup(services);
         ValueCodec<TValue> codec = services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
         var budget = services.GetRequiredKeyedService<L1Budget>(_builder.Options.Name);
-        return new TypedReader<TKey, TValue>(group, GetKeyFormat(services), codec, budget)
+        var mismatches = new TypeMismatchReporter(
+            group.Api.Options.Name,
+            services.GetRequiredService<IMeterFactory>(),
+            services.GetRequiredService<ILoggerFactory>());
+        return new TypedReader<TKey, TValue>(group, GetKeyFormat(services), codec, budget, mismatches)
         {
             HasLoader = group.Api.Options.HasLoader
                 && services.GetKeyedService<TypedLoader<TKey, TValue>>(_serviceKey) is not null,
-            Mismatches = new TypeMismatchReporter(
-                group.Api.Options.Name,
-                services.GetRequiredService<IMeterFactory>(),
-                services.GetRequiredService<ILoggerFactory>()),
         };
     }
 

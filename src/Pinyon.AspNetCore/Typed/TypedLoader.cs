@@ -85,33 +85,42 @@ internal sealed class TypedLoader<TKey, TValue>(
 
     private LoadResult Serialize(TValue value)
     {
-        ReadOnlyMemory<byte> bytes = ToBytes(value);
+        ReadOnlyMemory<byte> bytes = ToBytes(value, out CheckedCopy<TValue>? unwritten);
         if (FactoryScope.Dependencies is { Cache: TrackedLoader } reads)
         {
             reads.Add(services.GetService<IValueInspector>()?.Inspect(value, reads) ?? Dependency.None);
         }
 
-        CheckedCopy<TValue> copy = Codec.Copy(value, bytes);
+        CheckedCopy<TValue> copy = unwritten ?? Codec.Copy(value, bytes);
+        if (copy.Loss is not { } loss)
+        {
+            return LoadResult.Found(bytes) with { Flags = Codec.TypeId, ContentType = Codec.Shape.LoadedMediaType };
+        }
+
         return LoadResult.Found(bytes) with
         {
-            Flags = copy.Loss is null ? Codec.TypeId : TypeIdentifier.Unreadable,
-            Original = copy.Loss is { } loss ? new UnsharedObject<TValue>(value, loss, copy.IsOriginalConsumed) : null,
-            ContentType = Codec.Shape.LoadedMediaType,
+            Flags = TypeIdentifier.Unreadable,
+            ContentType = UnsharedObject.CreateLoadId(),
+            Original = new UnsharedObject<TValue>(value, loss, copy.IsOriginalConsumed),
         };
     }
 
-    private ReadOnlyMemory<byte> ToBytes(TValue value)
+    // Returns a placeholder and the loss for a value that JSON cannot write, such as one with a cycle.
+    private ReadOnlyMemory<byte> ToBytes(TValue value, out CheckedCopy<TValue>? unwritten)
     {
+        unwritten = null;
         try
         {
             return Codec.ToBytes(value);
         }
         catch (JsonException error)
         {
-            throw new JsonException(
-                $"JSON cannot write the loaded {typeof(TValue)}. If it has a cycle, put [JsonIgnore] on the reference "
-                + $"to the parent, or select a record without that reference. {error.Message}",
-                error);
+            unwritten = Codec.FindExhaustion(value) ?? new CheckedCopy<TValue>(default!)
+            {
+                Loss = $"JSON cannot write the loaded {typeof(TValue)}. If it has a cycle, put [JsonIgnore] on the "
+                    + $"reference to the parent, or select a record without that reference. {error.Message}",
+            };
+            return UnsharedObject.Placeholder;
         }
     }
 }
@@ -120,12 +129,6 @@ internal sealed class TypedLoader<TKey, TValue>(
 /// <returns>A function that returns the object of one of those keys. If it throws, only that key fails.</returns>
 internal delegate ValueTask<Func<TKey, LoadedObject<TValue>>> ObjectLoader<TKey, TValue>(
     TKey[] keys, IServiceProvider scope, CancellationToken cancellationToken);
-
-/// <summary>A loaded object that its bytes do not restore, so that only one local reader can use it.</summary>
-/// <param name="Value">The object.</param>
-/// <param name="Loss">Describes what the bytes lack.</param>
-/// <param name="IsConsumed">Whether serializing has used the object up.</param>
-internal sealed record UnsharedObject<TValue>(TValue Value, string Loss, bool IsConsumed);
 
 /// <summary>What a typed loader has returned for one key.</summary>
 /// <param name="Value">The object, or null if the origin has none.</param>

@@ -5,6 +5,7 @@ using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.Loading;
 using Pinyon.NearCaching;
 using Pinyon.Values;
 
@@ -23,29 +24,32 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private readonly CacheGroup _group;
     private readonly L2Cache _l2;
 
-    // The group has one of these caches. An application's format needs the text, because equal keys can have different
-    // texts, as two offsets of one instant do.
-    private readonly L1Cache<TKey>? _byKey;
-    private readonly L1Cache<string>? _byText;
-
+    private readonly TypedL1<TKey> _l1;
+    private readonly LocalObjectLoader<TKey, TValue> _localObjects;
+    private readonly TypeMismatchReporter _mismatches;
     private readonly KeyFormat<TKey> _keyFormat;
     private readonly ValueCodec<TValue> _codec;
     private ValueCodec<TValue>? _foreignCodec;
 
-    public TypedReader(CacheGroup group, KeyFormat<TKey> keyFormat, ValueCodec<TValue> codec, L1Budget budget)
+    public TypedReader(
+        CacheGroup group,
+        KeyFormat<TKey> keyFormat,
+        ValueCodec<TValue> codec,
+        L1Budget budget,
+        TypeMismatchReporter mismatches)
     {
         _group = group;
         _l2 = group.Api.L2;
         _keyFormat = keyFormat;
         _codec = codec;
+        _mismatches = mismatches;
 
         // An audit samples the hits that reach the group.
         if (_l2.Auditor is not null) budget = new L1Budget(maxBytes: 0);
-        if (keyFormat is CheckedKeyFormat<TKey>) _byText = new(group.Api, budget) { ReportsShortage = true };
-        else _byKey = new(group.Api, budget) { ReportsShortage = true };
+        _l1 = new TypedL1<TKey>(group.Api, keyFormat, budget);
+        _localObjects = new LocalObjectLoader<TKey, TValue>(group.Api, keyFormat, _l1, mismatches);
+        _l2.Unshared.ObserveOriginals(_localObjects.OnLoaded);
     }
-
-    public required TypeMismatchReporter Mismatches { private get; init; }
 
     /// <summary>Whether this node has a loader of the group's objects.</summary>
     public bool HasLoader { private get; init; }
@@ -55,7 +59,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     {
         // The slow path records the dependency of a factory.
         bool mayHurry = !cancellationToken.IsCancellationRequested && FactoryScope.Dependencies is null;
-        return mayHurry && ReadL1(key, out TValue? value) is not null
+        return mayHurry && _l1.Read(key, out TValue? value) is not null
             ? new(value)
             : GetSlowAsync(key, loads, cancellationToken);
     }
@@ -66,7 +70,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         // 1. Serve the keys that are in L1.
         cancellationToken.ThrowIfCancellationRequested();
         var results = new TypedGetResult<TKey, TValue>[keys.Count];
-        List<(int Index, Read Read)> missing = [];
+        List<(int Index, TypedRead<TKey> Read)> missing = [];
         for (int i = 0; i < results.Length; i++)
         {
             var nested = LoadedValueRead.Begin(_group.Api.Options);
@@ -79,12 +83,23 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         // 2. Ask each owner for its keys.
         L2Request[] requests = [.. missing.Select(each => CreateRequest(each.Read))];
         (L2Result Result, CacheException? Error)[] replies = await _l2.LoadManyAsync(requests, cancellationToken);
-        foreach ((int position, (int index, Read read)) in missing.Index())
+
+        // 3. Complete the reads together, so that those that load on this instance share calls of the loader.
+        var scheduler = new LoadBatchScheduler(_l2.TimeProvider);
+        var starter = new LoadBatchMember(scheduler);
+        starter.Resume();
+        Task[] reads = [.. missing.Select((each, position) => CompleteOneAsync(each.Index, each.Read, position))];
+        starter.Pause();
+        await Task.WhenAll(reads);
+        return results;
+
+        async Task CompleteOneAsync(int index, TypedRead<TKey> read, int position)
         {
             results[index] = new() { Key = read.Key, Error = replies[position].Error };
-            if (results[index].Error is not null) continue;
+            if (results[index].Error is not null) return;
             try
             {
+                read = read with { Batch = new LoadBatchMember(scheduler) };
                 TValue? value = await CompleteAsync(read, replies[position].Result, cancellationToken);
                 results[index] = results[index] with { Value = value };
             }
@@ -94,16 +109,14 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
                     error as CacheException ?? new(CacheFailure.WrongType, ExceptionText.GetMessage(error), error);
                 results[index] = results[index] with { Error = failure };
             }
+            finally
+            {
+                read.Batch?.Pause();
+            }
         }
-
-        return results;
     }
 
-    public void Dispose()
-    {
-        _byKey?.Dispose();
-        _byText?.Dispose();
-    }
+    public void Dispose() => _l1.Dispose();
 
     // Returns false if an outage has blocked the conditional write, which must not fail a read.
     private static async ValueTask<bool> TryUpdateAsync<TResult>(ValueTask<TResult> update)
@@ -120,21 +133,10 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         }
     }
 
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private L1Entry? ReadL1(TKey key, out TValue? value) =>
-        _byKey is not null ? _byKey.Read(key, out value) : ReadL1ByText(key, out value);
-
-    private L1Entry? ReadL1ByText(TKey key, out TValue? value)
-    {
-        var format = (CheckedKeyFormat<TKey>)_keyFormat;
-        string text = format.GetText(key);
-        return _byText!.Read(text, out value) is { } entry && format.IsKeyOf(key, text) ? entry : null;
-    }
-
     private bool TryReadL1(TKey key, LoadedValueRead? nested, out TValue? value)
     {
         long now = nested is null ? 0 : _l2.EntryTime.Now;
-        if (ReadL1(key, out value) is not { } entry) return false;
+        if (_l1.Read(key, out value) is not { } entry) return false;
 
         if (value is not null) nested?.Complete(entry.ExpiresAt - now, entry.ChangeToken!.Tags, value);
         return true;
@@ -147,30 +149,29 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         var nested = LoadedValueRead.Begin(_group.Api.Options);
         if (FactoryScope.Dependencies is not null && TryReadL1(key, nested, out TValue? value)) return value;
 
-        Read read = BeginRead(key, loads, nested);
+        TypedRead<TKey> read = BeginRead(key, loads, nested);
         L2Result reply = await _l2.ReadAsync(CreateRequest(read), cancellationToken);
         return await CompleteAsync(read, reply, cancellationToken);
     }
 
-    private Read BeginRead(TKey key, bool loads, LoadedValueRead? nested)
+    private TypedRead<TKey> BeginRead(TKey key, bool loads, LoadedValueRead? nested)
     {
         string text = _keyFormat.Format(key);
-        return new Read(key, text, new CacheKey(text), loads, _l2.EntryTime.Now, nested);
+        return new(key, text, new CacheKey(text), loads, _l2.EntryTime.Now, nested);
     }
 
-    private L2Request CreateRequest(in Read read)
+    private L2Request CreateRequest(in TypedRead<TKey> read)
     {
         // Without the tags of a token, the result of a factory would depend on all tags.
-        bool needsToken = read.Nested is not null;
-        bool isAdmitted = _byKey?.Admits(read.Key, read.StoredKey, needsToken)
-            ?? _byText!.Admits(read.Text, read.StoredKey, needsToken);
+        bool isAdmitted = _l1.Admits(read, needsToken: read.Nested is not null);
         return new L2Request(read.StoredKey, isAdmitted) { Loads = read.Loads };
     }
 
     /// <summary>Returns the object in an owner's reply.</summary>
-    private ValueTask<TValue?> CompleteAsync(in Read read, in L2Result reply, CancellationToken cancellationToken)
+    private ValueTask<TValue?> CompleteAsync(
+        in TypedRead<TKey> read, in L2Result reply, CancellationToken cancellationToken)
     {
-        if (reply.Rejection is not null && HasLoader) return ReloadAsync(read, unusable: null, cancellationToken);
+        if (reply.Rejection is not null && HasLoader) return ReloadAsync(read, reply: default, cancellationToken);
         if (reply is { Entry: null, Rejection: null, ChangeToken: { } token })
         {
             // The token ends with the owner's entry. This lifetime only lets the sweeper free the memory.
@@ -180,10 +181,11 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         if (reply.Entry is not { } entry) return default;
         if (reply.Rejection is not null) throw reply.Rejection;
         if (CheckType(entry)) return new(Deserialize(read, reply, entry));
-        return read.Loads && HasLoader ? ReloadAsync(read, entry, cancellationToken) : default;
+        if (_localObjects.TryRead(read, reply, out TValue? local)) return new(local);
+        return read.Loads && HasLoader ? ReloadAsync(read, reply, cancellationToken) : default;
     }
 
-    private TValue Deserialize(in Read read, in L2Result reply, in CacheEntry found)
+    private TValue Deserialize(in TypedRead<TKey> read, in L2Result reply, in CacheEntry found)
     {
         TValue value = ReadChecked(found);
         byte[]? tags = null;
@@ -214,10 +216,10 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private ValueCodec<TValue> GetCodec(in CacheEntry entry) =>
         entry.Flags < TypeIdentifier.MinId ? _foreignCodec ??= ForeignJson.CreateCodec(_codec) : _codec;
 
-    private bool FillL1(in Read read, EntryChangeToken token, in L1Value<TValue> held, TimeSpan? timeToLive)
+    private bool FillL1(in TypedRead<TKey> read, EntryChangeToken token, in L1Value<TValue> held, TimeSpan? life)
     {
-        long expiresAt = EntryLifetime.GetEnd(read.SentAt, TimeMath.ToMilliseconds(timeToLive));
-        return _byKey?.Fill(read.Key, token, held, expiresAt) ?? _byText!.Fill(read.Text, token, held, expiresAt);
+        long expiresAt = EntryLifetime.GetEnd(read.SentAt, TimeMath.ToMilliseconds(life));
+        return _l1.Fill(read, token, held, expiresAt);
     }
 
     /// <summary>Returns true if the entry has the group's type, and reports other types.</summary>
@@ -226,15 +228,17 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         if (entry.Flags is TypeIdentifier.Unreadable) return false;
         if (entry.Flags < TypeIdentifier.MinId) return true;
         if (_codec.CanRead(entry.Flags, entry.ContentType, entry.Bytes)) return true;
-        Mismatches.Report(typeof(TValue));
+        _mismatches.Report(typeof(TValue));
         return false;
     }
 
-    /// <summary>Loads an object whose entry cannot be used. It is stored only in place of a given entry.</summary>
-    private async ValueTask<TValue?> ReloadAsync(Read read, CacheEntry? unusable, CancellationToken cancellationToken)
+    /// <summary>Loads an object whose entry cannot be used. It is stored only in place of that entry.</summary>
+    private async ValueTask<TValue?> ReloadAsync(
+        TypedRead<TKey> read, L2Result reply, CancellationToken cancellationToken)
     {
         // 1. Remove an entry of another type, so that the key's owner loads the key once for all callers.
         CacheKey key = read.StoredKey;
+        CacheEntry? unusable = reply.Entry;
         if (unusable is { Flags: not TypeIdentifier.Unreadable, Version: var version }
             && await TryUpdateAsync(_group.RemoveAsync(key, version, cancellationToken)))
         {
@@ -244,13 +248,9 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
         }
 
         // 2. The owner loads another type, or objects without an equal copy, so load the object on this node.
-        LoadResult loaded = await _l2.LoadUnsharedAsync(key, cancellationToken);
-        if (loaded.Status is not LoadStatus.Found) return default;
-        if (loaded.Original is UnsharedObject<TValue> unshared)
-        {
-            Mismatches.ReportLoss(unshared.Loss);
-            return unshared.IsConsumed ? throw new NotSupportedException(unshared.Loss) : unshared.Value;
-        }
+        if (reply.Entry is not { Flags: TypeIdentifier.Unreadable }) reply = default;
+        (TValue? local, LoadResult? loaded) = await _localObjects.LoadAsync(read, reply, cancellationToken);
+        if (loaded is not { Status: LoadStatus.Found }) return local;
 
         // The application can have replaced the typed loader by a loader of bytes.
         var entry = new CacheEntry { Bytes = loaded.Bytes, Flags = loaded.Flags, ContentType = loaded.ContentType };
@@ -270,14 +270,4 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
         return ReadChecked(entry);
     }
-
-    /// <summary>The read of one key that L1 could not serve.</summary>
-    /// <param name="Key">The caller's key.</param>
-    /// <param name="Text">The key as text.</param>
-    /// <param name="StoredKey">The key as bytes.</param>
-    /// <param name="Loads">Whether a missing key is loaded.</param>
-    /// <param name="SentAt">A time before the request to the owner, on the clock by which entries expire.</param>
-    /// <param name="Nested">The read as a dependency of the factory that has made it, or null.</param>
-    private readonly record struct Read(
-        TKey Key, string Text, CacheKey StoredKey, bool Loads, long SentAt, LoadedValueRead? Nested);
 }

@@ -19,12 +19,12 @@ public sealed class ApplicationUpgradeTests(PreviousRelease previous) : IClassFi
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    // A row, page or item that one build has cached may be a miss for the other, but must be fresh. The other kinds
-    // have no copy in the database, so a miss fails their check.
+    // A row, page, item or order that one build has cached may be a miss for the other, but must be fresh. The other
+    // kinds have no copy in the database, so a miss fails their check.
     [Fact]
     public Task A_roll_to_the_working_tree_and_back_fails_no_request_and_serves_nothing_stale()
     {
-        string[] routes = ["rows", "pages", "items", "notes", "objects", "texts", "bytes", "sessions"];
+        string[] routes = ["rows", "pages", "items", "orders", "notes", "objects", "texts", "bytes", "sessions"];
         return new RollingUpgrade<Instance>(_instances, [.. routes.Select(CreateKind)])
             .RunAsync([previous.Build, Build.WorkingTree, previous.Build], afterRestart: ShouldAllCacheAsync);
     }

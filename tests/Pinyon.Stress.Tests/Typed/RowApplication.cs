@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Stress.Tests.Typed;
@@ -20,32 +21,66 @@ internal static class RowApplication
         builder.Logging.AddSimpleConsole(options => options.TimestampFormat = "HH:mm:ss.fff ");
         using var table = new RowTable(builder.Configuration["Table"]!);
 
-        // No value expires, so that only a write can end a stale one.
-        builder.AddPinyon(options => options.MemoryBytes = 16 << 20).AddGroup(
-            Group,
-            async (int id, CancellationToken token) =>
-            {
-                long number = table[id];
-                await Task.Delay(LoadDelay, TimeProvider.System, token);
-                return Row.IsDeletion(number) ? null : new Row(id, number);
-            },
-            entryOptions: (id, _) => GetOptions(id) with { TimeToLive = Timeout.InfiniteTimeSpan });
+        PinyonBuilder pinyon = builder.AddPinyon(options => options.MemoryBytes = 16 << 20);
+        bool cachesEntities = builder.Configuration["Entities"] is "True";
+        if (cachesEntities) AddEntities(pinyon, table);
+        else AddRecords(pinyon, table);
 
         await using WebApplication app = builder.Build();
         app.UseDeveloperExceptionPage();
-        app.MapGet("/rows", (int[] id, ITypedGroup<int, Row> rows) =>
-            Task.WhenAll(id.Select(each => rows.GetAsync(each).AsTask())));
-        app.MapGet("/batch", async (int[] id, ITypedGroup<int, Row> rows) =>
-            (await rows.GetManyAsync(id)).Select(result => result.Error is { } error ? throw error : result.Value));
-        app.MapPost("/set/{id}/{number}", (int id, long number, ITypedGroup<int, Row> rows) =>
-            rows.SetAsync(id, new Row(id, number), GetOptions(id)));
-        app.MapPost("/remove/{id}", (int id, ITypedGroup<int, Row> rows) => rows.RemoveAsync(id));
-        app.MapPost("/remove-tag/{id}", (int id, ITypedGroup<int, Row> rows) => rows.RemoveByTagAsync($"row {id}"));
         app.MapGet("/state", GetState);
+        if (cachesEntities) MapEntities(app);
+        else MapRecords(app);
         await app.RunAsync();
         return 0;
     }
 
+    private static void AddRecords(PinyonBuilder pinyon, RowTable table) => pinyon.AddGroup(
+        Group,
+        async (int id, CancellationToken token) =>
+        {
+            long number = table[id];
+            await Task.Delay(LoadDelay, TimeProvider.System, token);
+            return Row.IsDeletion(number) ? null : new Row(id, number);
+        },
+        entryOptions: (id, _) => GetOptions(id) with { TimeToLive = Timeout.InfiniteTimeSpan });
+
+    // One call at a time makes the loads merge. A missing row is an entity too, so that it has its row's tag.
+    private static void AddEntities(PinyonBuilder pinyon, RowTable table) => pinyon.AddBatchGroup(
+        Group,
+        async (IReadOnlyList<int> ids, CancellationToken token) =>
+        {
+            var entities = ids.ToDictionary(id => id, id => new RowEntity(new Row(id, table[id])));
+            await Task.Delay(LoadDelay, TimeProvider.System, token);
+            return entities;
+        },
+        group => group.MaxConcurrentLoads = 1,
+        (id, _) => GetOptions(id) with { TimeToLive = Timeout.InfiniteTimeSpan });
+
+    private static void MapRecords(WebApplication app)
+    {
+        MapReadsAndRemovals<Row>(app, row => row);
+        app.MapPost("/set/{id}/{number}", (int id, long number, ITypedGroup<int, Row> rows) =>
+            rows.SetAsync(id, new Row(id, number), GetOptions(id)));
+    }
+
+    // An entity cannot be written, so its writer removes it.
+    private static void MapEntities(WebApplication app)
+    {
+        MapReadsAndRemovals<RowEntity>(app, entity => entity!.Take());
+        app.MapPost("/set/{id}/{number}", (int id, ITypedGroup<int, RowEntity> rows) => rows.RemoveAsync(id));
+    }
+
+    private static void MapReadsAndRemovals<T>(WebApplication app, Func<T?, Row?> toRow)
+    {
+        var rows = app.Services.GetRequiredService<ITypedGroup<int, T>>();
+        app.MapGet("/rows", (int[] id) => Task.WhenAll(id.Select(async each => toRow(await rows.GetAsync(each)))));
+        app.MapGet("/batch", async (int[] id) => (await rows.GetManyAsync(id)).Select(result => toRow(result.Value)));
+        app.MapPost("/remove/{id}", (int id) => rows.RemoveAsync(id));
+        app.MapPost("/remove-tag/{id}", (int id) => rows.RemoveByTagAsync($"row {id}"));
+    }
+
+    // No value expires, so that only a write can end a stale one.
     private static TypedEntryOptions GetOptions(int id) => new() { Tags = [$"row {id}"] };
 
     private static InstanceState GetState(PinyonNode node)
@@ -59,6 +94,23 @@ internal static class RowApplication
             [.. ids.Select(id => group.Router.Local.GetOwnerName($"{id}"))],
             group.Api.L2.Counters.L1Hits.Value);
     }
+}
+
+/// <summary>A mutable object with a cycle, of which each caller needs its own copy.</summary>
+internal sealed class RowEntity
+{
+    private Row? _row;
+
+    public RowEntity(Row row)
+    {
+        _row = row;
+        Parent = this;
+    }
+
+    public RowEntity Parent { get; }
+
+    /// <summary>Returns the row, and throws if another caller has had this object.</summary>
+    public Row Take() => Interlocked.Exchange(ref Parent._row, null) ?? throw new InvalidOperationException("Shared.");
 }
 
 /// <summary>What an instance of <see cref="RowApplication"/> reports about itself.</summary>

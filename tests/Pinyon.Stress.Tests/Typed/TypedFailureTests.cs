@@ -30,10 +30,13 @@ public sealed class TypedFailureTests : IAsyncDisposable
     private string[] Settings =>
         [$"--Table={_path}", "--Pinyon:RequestTimeout=00:00:30", .. _instances.Select(each => each.MemberSetting)];
 
-    [Fact]
-    public async Task No_typed_read_is_stale_and_no_survivor_fails_when_an_instance_is_killed_or_frozen()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task No_typed_read_is_stale_and_no_survivor_fails_when_an_instance_is_killed_or_frozen(bool entities)
     {
-        await Task.WhenAll(_instances.Select(instance => instance.StartAsync(Settings)));
+        string[] settings = [.. Settings, $"--Entities={entities}"];
+        await Task.WhenAll(_instances.Select(instance => instance.StartAsync(settings)));
         await WaitUntilSettledAsync();
         foreach (int id in AllIds) _callers.Add(Task.Run(() => WriteAsync(id), Token));
         for (int i = 0; i < ReadersPerInstance * _instances.Length; i++) _callers.Add(ReadAsync(seed: i));
@@ -42,7 +45,7 @@ public sealed class TypedFailureTests : IAsyncDisposable
         for (int round = 0; round < Tier.Size(usual: 1, full: 3, release: 30); round++)
         {
             RowInstance killed = _instances[round % _instances.Length];
-            await FailAsync(killed, Signals.SendKill, () => killed.StartAsync(Settings));
+            await FailAsync(killed, Signals.SendKill, () => killed.StartAsync(settings));
             RowInstance frozen = _instances[(round + 1) % _instances.Length];
             await FailAsync(frozen, Signals.Freeze, () => ReadAndThawAsync(frozen));
         }

@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.Configuration;
@@ -53,12 +52,7 @@ internal sealed class LoadedValueRead(EntryDependencies reader, GroupOptions gro
     /// <param name="value">The entry's object, or null for bytes.</param>
     public void Complete(long timeToLive, byte[]? tags, object? value)
     {
-        string[] names = tags switch
-        {
-            null => [TagList.Any],
-            [] => [],
-            _ => [.. TagList.Decode(tags).Select(static tag => Encoding.UTF8.GetString(tag.Span))],
-        };
+        string[] names = tags is null ? [TagList.Any] : TagList.DecodeNames(tags);
 
         // The replay of a failed removal from the group removes this tag from entries and pages.
         if (reader.Cache is not TrackedLoader) names = [.. names, DependentPages.GetCacheTag(group)];

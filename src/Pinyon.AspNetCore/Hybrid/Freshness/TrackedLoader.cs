@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.Configuration;
 using Pinyon.Loading;
 using Pinyon.Values;
@@ -14,7 +15,8 @@ namespace Pinyon.AspNetCore.Hybrid.Freshness;
 /// </summary>
 /// <remarks>
 /// A load's version dates from before its loader ran, so the owner rejects a result whose tag was removed meanwhile.
-/// Any client can read the entry without asking the <see cref="FreshnessRule"/>, so that rule becomes a time to live.
+/// Any client can read the entry without asking the <see cref="FreshnessRule"/>, so that rule becomes a time to live,
+/// which a <see cref="RowConfirmer"/> renews.
 /// </remarks>
 /// <param name="services">The application's services.</param>
 /// <param name="nodeKey">The service key of the group's node, or null for the default node.</param>
@@ -32,6 +34,8 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
     private CacheGroup Group => field ??= services.GetPinyonNode(nodeKey).GetGroup(name);
 
     private FreshnessRule Freshness => field ??= FreshnessRule.Create(services, Group.Api.L2.EntryTime);
+
+    private RowConfirmer Confirmer => LazyInitializer.EnsureInitialized(ref field, () => new RowConfirmer(Freshness));
 
     public CacheLoader Wrap(CacheLoader loader) => async (key, context, cancellationToken) =>
     {
@@ -83,7 +87,23 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
         TimeSpan? own = result.TimeToLive
             ?? (result.Status is LoadStatus.NotFound ? group.NotFoundTimeToLive : group.LoadedTimeToLive);
         bool expiresInTime = own <= limit && own != Timeout.InfiniteTimeSpan;
-        return result with { TimeToLive = expiresInTime ? result.TimeToLive : limit, StaleWhileRevalidate = null };
+        result = result with { StaleWhileRevalidate = null };
+        if (expiresInTime) return result;
+
+        // A confirmation would reset the result's other times to those of the group.
+        bool isRenewable = result is { Status: LoadStatus.Found, Validator: null, TimeToIdle: null, StaleIfError: null };
+        long endsAt = Math.Min(dependency.ExpiresAt, GetEnd(result, now));
+        string? validator =
+            isRenewable && endsAt > expiresAt ? Confirmer.CreateValidator(dependency.Reads, endsAt) : result.Validator;
+        return result with { TimeToLive = limit, Validator = validator };
+    }
+
+    // Returns the time at which a value would be loaded again if it did not stem from the database.
+    private long GetEnd(LoadResult result, long now)
+    {
+        TimeSpan?[] limits = [result.TimeToLive ?? Group.Api.CreateLoadedTimeToLive(), Group.Api.Options.RefreshAfter];
+        TimeSpan? life = limits.Where(static limit => limit != Timeout.InfiniteTimeSpan).Min();
+        return now + EntryLifetime.ToMilliseconds(life, EntryLifetime.MaxMilliseconds);
     }
 
     /// <summary>Tracks the loaders of all groups of the application that have not opted out.</summary>
@@ -99,6 +119,7 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
                 var tracker = new TrackedLoader(services, string.IsNullOrEmpty(name) ? null : name, group.Name);
                 if (group.Loader is { } single) group.Loader = tracker.Wrap(single);
                 if (group.BatchLoader is { } batch) group.BatchLoader = tracker.Wrap(batch);
+                group.ConfirmValue = validator => tracker.Confirmer.ConfirmAsync(validator);
                 group.Tracking |= DependencyTracking.Entries;
                 group.BeginRead = () => LoadedValueRead.Begin(group) is { } read ? read.Complete : null;
             }

@@ -27,6 +27,7 @@ public sealed class GroupOptions
     private const int ConcurrentLoadsLimit = 10_000;
     private const int DefaultLoads = 256;
     internal const int DefaultDatabaseLoads = 16;
+    private const int DefaultMergedLoads = 8;
 
     /// <summary>How long a loaded value is cached if neither its loader nor its group gives a time.</summary>
     internal static readonly TimeSpan DefaultLoadedTimeToLive = TimeSpan.FromMinutes(1);
@@ -44,7 +45,7 @@ public sealed class GroupOptions
     public CacheLoader? Loader { get; set; }
 
     /// <summary>
-    /// Loads the values of several missing keys in one call. If <see cref="Loader"/> is also set, it handles single
+    /// Loads the values of up to 256 missing keys in one call. If <see cref="Loader"/> is also set, it handles single
     /// keys. The default is null: the keys of a batch are loaded individually and concurrently.
     /// </summary>
     public BatchCacheLoader? BatchLoader { get; set; }
@@ -128,14 +129,15 @@ public sealed class GroupOptions
     }
 
     /// <summary>
-    /// The maximum number of concurrent loader calls on this node, from 1 to 10,000. The default is 256, or 16 for a
-    /// loader that takes a <c>DbContext</c>, an <c>IDbContextFactory</c> or a <c>DbDataSource</c>. Further loads
-    /// are queued, and a blocking loader uses one thread per call. A lower limit protects the origin, but callers may
-    /// fail with <see cref="CacheFailure.Busy"/>.
+    /// The maximum number of concurrent loader calls on this node, from 1 to 10,000. The default is 8 if loads merge
+    /// (see <see cref="MergeLoadsBy"/>), 16 for another loader that takes a <c>DbContext</c>, an
+    /// <c>IDbContextFactory</c> or a <c>DbDataSource</c>, and otherwise 256. Further loads are queued, and a blocking
+    /// loader uses one thread per call. A lower limit protects the origin, but callers may fail with
+    /// <see cref="CacheFailure.Busy"/>.
     /// </summary>
     public int MaxConcurrentLoads
     {
-        get => _maxConcurrentLoads ?? (LoadsFromDatabase ? DefaultDatabaseLoads : DefaultLoads);
+        get => _maxConcurrentLoads ?? DefaultMaxConcurrentLoads;
         set => _maxConcurrentLoads = value;
     }
 
@@ -359,6 +361,12 @@ public sealed class GroupOptions
     /// </summary>
     internal Func<Action<CacheEntry?>?>? BeginRead { get; set; }
 
+    /// <summary>
+    /// Receives the validator of a key's expired entry, or null, before the key is loaded. It returns
+    /// <see cref="LoadResult.NotModified"/> with a lifetime, or null if the loader must run. It never throws.
+    /// </summary>
+    internal Func<string?, Task<LoadResult?>>? ConfirmValue { get; set; }
+
     /// <summary>Whether callers compute missing values themselves, as those of <c>HybridCache</c> do.</summary>
     internal bool IsReloadedByCallers { get; set; }
 
@@ -379,6 +387,15 @@ public sealed class GroupOptions
     internal bool NeedsReplicaCount => _replicaCount is null && !AllowsDefaultReplica(EvictionScope);
 
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
+
+    internal bool MergesLoads => BatchLoader is not null && MergeLoadsBy is not null;
+
+    private int DefaultMaxConcurrentLoads => this switch
+    {
+        { MergesLoads: true } => DefaultMergedLoads,
+        { LoadsFromDatabase: true } => DefaultDatabaseLoads,
+        _ => DefaultLoads,
+    };
 
     internal SlotSource SlotSource => GetSlotSource(Placement, UseHashTags);
 

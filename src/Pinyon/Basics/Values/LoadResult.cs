@@ -150,6 +150,12 @@ public sealed record LoadResult
 
     internal const int MaxValidatorLength = 512;
 
+    /// <summary>Starts the validators that are for <see cref="GroupOptions.ConfirmValue"/>, not for a loader.</summary>
+    internal const string LocalValidatorPrefix = "pinyon:";
+
+    internal static bool IsLocalValidator(string validator) =>
+        validator.StartsWith(LocalValidatorPrefix, StringComparison.Ordinal);
+
     internal static bool IsValidValidator(string validator) =>
         validator.Length is > 0 and <= MaxValidatorLength && Ascii.IsValid(validator);
 }

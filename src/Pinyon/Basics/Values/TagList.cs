@@ -127,6 +127,10 @@ internal static class TagList
         return ImmutableCollectionsMarshal.AsImmutableArray(tags);
     }
 
+    /// <summary>Decodes a tag list, or an empty span, into strings.</summary>
+    public static string[] DecodeNames(ReadOnlySpan<byte> list) =>
+        list.IsEmpty ? [] : [.. Decode(list).Select(static tag => Encoding.UTF8.GetString(tag.Span))];
+
     /// <summary>
     /// Validates the number and lengths of an entry's tags, and returns an error message, or null if the tags are
     /// valid.

@@ -44,11 +44,14 @@ internal static class SettingsComparer
     }
 
     // Returns whether a client has asked for a setting. Its loader is never a difference, because the client
-    // runs that loader itself if the key's owner has none. Nor is the limit that protects its database.
+    // runs that loader itself if the key's owner has none. Nor is the limit that suits that loader.
     private static bool IsConfigured(GroupSetting setting, GroupOptions options) =>
         setting != GroupSettings.Loader
         && setting.Get(options) != GroupSettings.GetDefault(setting)
-        && (setting.Name, options.LoadsFromDatabase) is not (nameof(GroupOptions.MaxConcurrentLoads), true);
+        && !IsLoadersOwnLimit(setting, options);
+
+    private static bool IsLoadersOwnLimit(GroupSetting setting, GroupOptions options) =>
+        setting.Name is nameof(GroupOptions.MaxConcurrentLoads) && (options.LoadsFromDatabase || options.MergesLoads);
 
     // Members agree on a default replica count by themselves, as soon as they have each other's announcements.
     private static bool AreBothDefaults(GroupOptions options, GroupDefinition other) =>

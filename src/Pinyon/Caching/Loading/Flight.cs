@@ -33,17 +33,16 @@ internal sealed class Flight(CacheKey key, ulong version)
 
     /// <summary>
     /// The call of the loader that loads this key, possibly together with other keys. It is null for a moment after
-    /// this load is created.
+    /// this load is created. Whoever sets it must then pass on <see cref="HasLoan"/>.
     /// </summary>
     public LoaderInvocation? Call
     {
         get => Volatile.Read(ref _call);
-        set
-        {
-            Interlocked.Exchange(ref _call, value);
-            if (HasLoan) value?.BorrowPermit();
-        }
+        set => Interlocked.Exchange(ref _call, value);
     }
+
+    /// <summary>Whether the load has shared a call with another caller's, after which it may be repeated.</summary>
+    public bool IsMerged { get; set; }
 
     /// <summary>Whether <see cref="BorrowPermit"/> has been called.</summary>
     public bool HasLoan => Volatile.Read(ref _hasLoan);

@@ -29,6 +29,13 @@ internal sealed class LeasedLoadRunner(
         FailureMapper.ResolveStatus(new ItemOutcome(PeerResultMapper.ToResult(outcome)));
 
     /// <summary>
+    /// Returns whether a read is that of a batch loader. It loads a key without a lease instead of waiting for the
+    /// lease's holder, which may be the loader's own call, or may wait for that call.
+    /// </summary>
+    public bool MustNotWait(RoutedRequest read) =>
+        read.Lender is not null && router.LocalGroup.Options.BatchLoader is not null;
+
+    /// <summary>
     /// Loads a key for the lease's <see cref="LoadLeaseHandle.ReadThrough"/> request, which waits up to the load
     /// timeout. The load continues if the request stops waiting, because other callers may be waiting for it.
     /// </summary>
@@ -47,6 +54,7 @@ internal sealed class LeasedLoadRunner(
             await load.CompletesWithinAsync((await loadDeadline.Task).Remaining, node.TimeProvider, cancellationToken);
         }
 
+        if (own.IsMerged) await load.CompletesWithinAsync(LoadTimeout, node.TimeProvider, cancellationToken);
         return load.IsCompleted ? await load : ToOutcome(LoadOutcome.TimedOut);
 
         Task<LoadOutcome> StartLoadAsync()
@@ -96,12 +104,14 @@ internal sealed class LeasedLoadRunner(
     {
         Deadline deadline = lease.ReadThrough!.Deadline;
         bool isCached = false;
+        bool mustNotWait = MustNotWait(lease.ReadThrough);
         try
         {
             if (deadline.Remaining == TimeSpan.Zero) return ToOutcome(LoadOutcome.TimedOut);
             if (!startGate.IsOpen) return ToOutcome(await ShareLoadAsync(lease, load));
             if (await leases.AcquireAsync(lease, ShouldRetryAsync, cancellationToken)) return ToOutcome(await load());
-            return isCached ? null : ToOutcome(LoadOutcome.TimedOut);
+            if (isCached) return null;
+            return ToOutcome(mustNotWait ? await load() : LoadOutcome.TimedOut);
         }
         catch (CacheException) when (!startGate.IsOpen)
         {
@@ -123,13 +133,15 @@ internal sealed class LeasedLoadRunner(
         {
             isCached = hasEntry;
             TimeSpan minWait = lease.Batch is null ? MinWait : TimeSpan.Zero;
-            return new(!hasEntry && deadline.GetRemainingOf(LoadTimeout) > minWait);
+            return new(!hasEntry && !mustNotWait && deadline.GetRemainingOf(LoadTimeout) > minWait);
         }
     }
 
     // Joins or starts the key's load while this node is not connected to its cluster.
     private async Task<LoadOutcome> ShareLoadAsync(LoadLeaseHandle lease, Func<Task<LoadOutcome>> load)
     {
+        if (MustNotWait(lease.ReadThrough!)) return await load();
+
         (CacheKey, long) id = (lease.Key, startGate.OpenCount);
         var own = new TaskCompletionSource<LoadOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
         Task<LoadOutcome> running = _disconnectedLoads.GetOrAdd(id, own.Task);
@@ -171,6 +183,7 @@ internal sealed class LeasedLoadRunner(
 
         // Only an owner's loader can revalidate an entry, or store a file, which an older owner would not recognize.
         if (result.Type is EntryType.File) result = result with { IsCacheable = false };
+        if (result.Original is not null) router.LocalGroup.Loader!.OnOriginal?.Invoke(lease.Key, result);
         var entry = new LoadedEntry(result with { Validator = null }, router.LocalGroup.Expiration);
         await leases.DeliverAsync(lease, entry);
         return result.IsFailure ? LoadOutcome.FromFailure(result) : entry.ToOutcome(lease.Token);

@@ -18,7 +18,7 @@ internal sealed class LeasedLoader(
     RequestRouter router, LoadLeaseRequester leases, ViewPublisher views, NodeContext node)
 {
     /// <summary>The maximum number of keys of one batch that are loaded concurrently.</summary>
-    private const int MaxConcurrentKeys = 256;
+    private const int MaxConcurrentKeys = LoadMerger.MaxKeysPerCall;
 
     /// <summary>The maximum number of keys that are being refreshed. A later read starts a skipped refresh.</summary>
     private const int MaxRefreshes = 256;
@@ -32,13 +32,11 @@ internal sealed class LeasedLoader(
 
     private LocalGroup Group => router.LocalGroup;
 
-    private int KeysPerCall => Group.Options.BatchLoader is null ? 1 : MaxConcurrentKeys;
-
     /// <summary>Loads the items that their owners could not load, and replaces the outcomes of missing items.</summary>
     public async Task LoadMissingAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
         IEnumerable<int> indexes = Enumerable.Range(0, call.Items.Length);
-        foreach (int[] due in indexes.Where(i => TryReserveRefresh(call, i)).Chunk(KeysPerCall))
+        foreach (int[] due in Split(call, indexes.Where(i => TryReserveRefresh(call, i))))
         {
             foreach (LoadLeaseHandle lease in CreateLeases(call, due, isRefresh: true))
             {
@@ -46,9 +44,10 @@ internal sealed class LeasedLoader(
             }
         }
 
-        int[][] chunks = [.. indexes.Where(i => IsMissing(call.Outcomes[i])).Chunk(KeysPerCall)];
+        int[][] chunks = Split(call, indexes.Where(i => IsMissing(call.Outcomes[i])));
         int started = -1;
-        int concurrentChunks = Math.Min(MaxConcurrentKeys / KeysPerCall, Group.Options.MaxConcurrentLoads);
+        int keysPerCall = chunks.Select(static chunk => chunk.Length).Append(1).Max();
+        int concurrentChunks = Math.Min(MaxConcurrentKeys / keysPerCall, Group.Options.MaxConcurrentLoads);
         await Task.WhenAll(chunks.Take(concurrentChunks).Select(_ => LoadNextChunksAsync(call)));
         foreach (int index in chunks.Skip(started + 1).SelectMany(static chunk => chunk))
         {
@@ -74,6 +73,9 @@ internal sealed class LeasedLoader(
 
     private static bool IsMissing(in ItemOutcome outcome) =>
         outcome.Result is { IsNotLoaded: true, Status: PeerStatus.NotFound };
+
+    private int[][] Split(RoutedRequest call, IEnumerable<int> indexes) =>
+        Group.Loader!.Merger.Split(indexes, index => call.Items[index].Key);
 
     private async Task LoadAsync(RoutedRequest call, int[] missing, CancellationToken cancellationToken)
     {
@@ -192,11 +194,12 @@ internal sealed class LeasedLoader(
         }
     }
 
-    // Describes the leases of keys that share their requests and their loader call. Even a single refresh is a batch,
-    // because the first lease request of a batch does not wait for another caller's lease.
+    // Describes the leases of keys that share their requests and their loader call. Even a single refresh or nested
+    // read is a batch, because the first lease request of a batch does not wait for another caller's lease.
     private LoadLeaseHandle[] CreateLeases(RoutedRequest call, int[] indexes, bool isRefresh)
     {
-        LoadBatchScheduler? scheduler = isRefresh || indexes.Length > 1 ? new(node.TimeProvider) : null;
+        bool isBatch = isRefresh || indexes.Length > 1 || _runner.MustNotWait(call);
+        LoadBatchScheduler? scheduler = isBatch ? new(node.TimeProvider) : null;
         return Array.ConvertAll(indexes, index =>
         {
             LoadBatchMember? member = scheduler is null ? null : new(scheduler);

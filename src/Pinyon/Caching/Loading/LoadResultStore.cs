@@ -92,9 +92,7 @@ internal sealed class LoadResultStore(
             Type = entry.Type,
             Flags = entry.Flags,
             ContentType = buffer.ContentType,
-            Tags = buffer.Prefix.Tags.IsEmpty
-                ? []
-                : [.. TagList.Decode(buffer.Prefix.Tags).Select(static tag => Encoding.UTF8.GetString(tag.Span))],
+            Tags = TagList.DecodeNames(buffer.Prefix.Tags),
         };
     }
 

@@ -24,7 +24,9 @@ internal sealed class LoaderInvocation
     private readonly LoaderInvoker _loader;
     private readonly LoadLimiter _limiter;
     private readonly TimeProvider _time;
-    private readonly LoadPurpose _purpose;
+    private readonly LoadRequest _first;
+    private readonly List<LoadRequest> _requests;
+    private readonly List<Flight> _flights;
     private readonly PermitLender _lender;
     // The trace of the request that needs the load. A queued call starts on behalf of an unrelated request.
     private readonly Activity? _trace = Activity.Current;
@@ -42,16 +44,11 @@ internal sealed class LoaderInvocation
     // permit, and its count never reaches zero.
     private int _permitReferences = 2;
 
-    /// <summary>
-    /// Creates a loader call for the keys of <paramref name="flights"/>. The call does not run until
-    /// <see cref="Start"/> is called.
-    /// </summary>
+    /// <summary>Creates a loader call, which does not run until <see cref="Start"/> is called.</summary>
     /// <param name="loader">Invokes the user's loader.</param>
     /// <param name="limiter">Limits the number of concurrent loader calls.</param>
     /// <param name="time">The time source for the load timeout.</param>
-    /// <param name="flights">The loads in progress, one per key, that wait for this call.</param>
-    /// <param name="purpose">The reason for the call.</param>
-    /// <param name="deadline">The <see cref="LoadPermitRequest.Deadline"/>.</param>
+    /// <param name="request">The first request of the call.</param>
     /// <param name="onCompleted">
     /// The completion callback, invoked once with one result per key, in the same order.
     /// </param>
@@ -59,24 +56,35 @@ internal sealed class LoaderInvocation
         LoaderInvoker loader,
         LoadLimiter limiter,
         TimeProvider time,
-        IReadOnlyList<Flight> flights,
-        LoadPurpose purpose,
-        TimeSpan? deadline,
+        LoadRequest request,
         Action<LoaderInvocation, LoadResult[]> onCompleted)
     {
         _loader = loader;
         _limiter = limiter;
         _time = time;
         _onCompleted = onCompleted;
-        _permit = new LoadPermitRequest { Deadline = deadline, OnGranted = Run, OnRejected = Reject };
-        _purpose = purpose;
-        _lender = new PermitLender(limiter, 1 + flights.Max(static flight => flight.Depth));
-        _awaitedFlights = flights.Count;
-        Flights = flights;
-        foreach (Flight flight in Flights) flight.Call = this;
+        _permit = new LoadPermitRequest { Deadline = request.Deadline, OnGranted = Run, OnRejected = Reject };
+        _lender = new PermitLender(limiter, 1 + request.Flights.Max(static flight => flight.Depth));
+        _awaitedFlights = request.Flights.Count;
+        _first = request;
+        _requests = [request];
+        _flights = [.. request.Flights];
+        foreach (Flight flight in _flights) flight.Call = this;
     }
 
-    public IReadOnlyList<Flight> Flights { get; }
+    /// <summary>
+    /// Is invoked before this call starts or completes, and must end the calls of <see cref="TryAdd"/>. Null if the
+    /// call has only its first request.
+    /// </summary>
+    public Action<LoaderInvocation>? OnClosing { private get; init; }
+
+    public IReadOnlyList<LoadRequest> Requests => _requests;
+
+    /// <summary>The flights of all <see cref="Requests"/>, in their order.</summary>
+    public IReadOnlyList<Flight> Flights => _flights;
+
+    /// <summary>Whether this call has one key, and cannot get another.</summary>
+    public bool IsAlone => (OnClosing is null || HasStarted) && _flights.Count == 1;
 
     /// <summary>
     /// Whether this loader call has left the queue, because the limit on concurrent loads allowed it to run.
@@ -92,7 +100,36 @@ internal sealed class LoaderInvocation
     /// <summary>
     /// Calls the loader as soon as the limit on concurrent loads allows it. Until then, this call is queued.
     /// </summary>
-    public void Start() => _limiter.Acquire(_permit);
+    public void Start()
+    {
+        if (_first.Flights.Any(static flight => flight.HasLoan)) BorrowPermit();
+        _limiter.Acquire(_permit);
+    }
+
+    /// <summary>Adds a request, unless all callers have left. Then call <see cref="OnAdded"/> without a lock.</summary>
+    public bool TryAdd(LoadRequest request)
+    {
+        int awaited;
+        do
+        {
+            awaited = Volatile.Read(ref _awaitedFlights);
+            if (awaited == 0) return false;
+        }
+        while (Interlocked.CompareExchange(ref _awaitedFlights, awaited + request.Flights.Count, awaited) != awaited);
+
+        _requests.Add(request);
+        _flights.AddRange(request.Flights);
+        foreach (Flight flight in request.Flights) flight.Call = this;
+        foreach (Flight flight in _flights) flight.IsMerged = true;
+        return true;
+    }
+
+    /// <summary>Gives this call the deadline and the loan of an added request.</summary>
+    public void OnAdded(LoadRequest request)
+    {
+        if (request.Deadline is { } deadline) ExtendDeadline(deadline);
+        if (request.Flights.Any(static flight => flight.HasLoan)) BorrowPermit();
+    }
 
     /// <inheritdoc cref="LoadLimiter.ExtendDeadline"/>
     public void ExtendDeadline(TimeSpan deadline)
@@ -116,7 +153,7 @@ internal sealed class LoaderInvocation
     /// Completes this loader call now, with a "timed out" result for each of its keys. Cancels the loader, but does not
     /// wait for it to stop.
     /// </summary>
-    public void Abort() => Complete(null);
+    public void Abort() => Fail(LoadResult.TimedOut);
 
     /// <inheritdoc cref="LoadContext.ReportProgress"/>
     public void RestartTimeout()
@@ -125,10 +162,17 @@ internal sealed class LoaderInvocation
         _timeoutTimer!.Change(_loader.Timeout, Timeout.InfiniteTimeSpan);
     }
 
-    private void Reject() => Complete([.. Flights.Select(static _ => LoadResult.Busy)]);
+    private void Reject() => Fail(LoadResult.Busy);
+
+    private void Fail(LoadResult failure)
+    {
+        OnClosing?.Invoke(this);
+        Complete([.. Flights.Select(_ => failure)], cancelsLoader: true);
+    }
 
     private void Run()
     {
+        OnClosing?.Invoke(this);
         var cancellation = new CancellationTokenSource();
         _cancellation = cancellation;
         if (_permit.IsBorrowed) _loader.ChangeCapacity(1);
@@ -147,7 +191,7 @@ internal sealed class LoaderInvocation
             _timeoutTimer = _time.CreateTimer(
                 static call => ((LoaderInvocation)call!).Abort(), this, _loader.Timeout, Timeout.InfiniteTimeSpan);
             ContinueSynchronously(
-                _loader.StartAsync(Flights, _purpose, _trace, _lender, cancellation.Token),
+                _loader.StartAsync(Flights, _first.Purpose, _trace, _lender, cancellation.Token),
                 static (begin, call) => ((LoaderInvocation)call!).OnThreadReleased(begin.Result));
         }
         catch (Exception exception)
@@ -172,16 +216,16 @@ internal sealed class LoaderInvocation
         }
     }
 
-    private void Complete(LoadResult[]? results)
+    private void Complete(LoadResult[] results, bool cancelsLoader = false)
     {
         if (Interlocked.Exchange(ref _isCompleted, 1) != 0) return;
 
         _timeoutTimer?.Dispose();
         _lender.End();
-        if (HasStarted && results is null) _loader.Cancel(_cancellation!);
+        if (HasStarted && cancelsLoader) _loader.Cancel(_cancellation!);
         try
         {
-            _onCompleted(this, results ?? [.. Flights.Select(_ => LoadResult.TimedOut)]);
+            _onCompleted(this, results);
         }
         finally
         {

@@ -46,12 +46,17 @@ internal sealed class LoaderInvoker(
         CancellationToken cancellationToken)
     {
         LoadContext context = purpose is LoadPurpose.Refresh ? _refreshContext : _loadContext;
-        if (flights is [{ Validator: { } validator }]) context = context with { Validator = validator };
+        if (flights is [{ Validator: { } validator }] && !LoadResult.IsLocalValidator(validator))
+        {
+            context = context with { Validator = validator };
+        }
+
         if (options.ReportsProgress) context = context with { ReportProgress = flights[0].Call!.RestartTimeout };
+        bool mayConfirm = options.ConfirmValue is not null && flights.Any(static each => each.Validator is not null);
         try
         {
             return Task.Factory.StartNew(
-                () => InvokeAsync(flights, context, trace, lender, cancellationToken),
+                () => mayConfirm ? ConfirmOrCallAsync(flights, CallAsync) : CallAsync(flights),
                 CancellationToken.None,
                 TaskCreationOptions.DenyChildAttach | TaskCreationOptions.LongRunning,
                 Scheduler);
@@ -60,6 +65,9 @@ internal sealed class LoaderInvoker(
         {
             return Task.FromResult(Task.FromResult(FailAll(flights, ExceptionText.GetMessage(exception))));
         }
+
+        Task<LoadResult[]> CallAsync(IReadOnlyList<Flight> part) =>
+            InvokeAsync(part, context, trace, lender, cancellationToken);
     }
 
     /// <summary>
@@ -82,6 +90,16 @@ internal sealed class LoaderInvoker(
         CancellationToken.None,
         TaskCreationOptions.DenyChildAttach,
         Scheduler));
+
+    // Calls the loader only for the keys whose expired values the group cannot confirm.
+    private async Task<LoadResult[]> ConfirmOrCallAsync(
+        IReadOnlyList<Flight> flights, Func<IReadOnlyList<Flight>, Task<LoadResult[]>> call)
+    {
+        LoadResult?[] results = await Task.WhenAll(flights.Select(flight => options.ConfirmValue!(flight.Validator)));
+        Flight[] rest = [.. flights.Where((_, index) => results[index] is null)];
+        Queue<LoadResult> loaded = new(rest.Length == 0 ? [] : await call(rest));
+        return Array.ConvertAll(results, result => result ?? loaded.Dequeue());
+    }
 
     private async Task<LoadResult[]> InvokeAsync(
         IReadOnlyList<Flight> flights,

@@ -21,32 +21,22 @@ internal sealed class LoaderRunner(GroupOptions options, LoaderInvoker loader, M
     /// <summary>Whether the node is shutting down, so that every call is aborted.</summary>
     public bool IsStopped => Volatile.Read(ref _isStopped) != 0;
 
-    /// <summary>Starts or queues one call of the loader.</summary>
-    /// <param name="flights">The loads, one per key.</param>
-    /// <param name="purpose">Tells the loader whether the call is a refresh.</param>
-    /// <param name="deadline">
-    /// The monotonic time until which the call may be queued. With null, it waits behind all calls that have one.
-    /// </param>
+    /// <summary>Creates one call of the loader, which the caller must pass to <see cref="Start"/>.</summary>
+    /// <param name="request">The first request of the call.</param>
     /// <param name="onCompleted">Is invoked once with one result per key, possibly synchronously.</param>
-    public LoaderInvocation Start(
-        IReadOnlyList<Flight> flights,
-        LoadPurpose purpose,
-        TimeSpan? deadline,
-        Action<IReadOnlyList<Flight>, LoadResult[]> onCompleted)
+    /// <param name="onClosing">The <see cref="LoaderInvocation.OnClosing"/> callback.</param>
+    public LoaderInvocation Create(
+        LoadRequest request,
+        Action<LoaderInvocation, LoadResult[]> onCompleted,
+        Action<LoaderInvocation>? onClosing = null)
     {
-        var invocation = new LoaderInvocation(loader, Limiter, time, flights, purpose, deadline, OnCompleted);
-
-        // Add the call before starting it, because it can complete synchronously and then removes itself.
-        _invocations[invocation] = true;
-        if (!IsStopped) invocation.Start();
-        if (IsStopped) invocation.Abort();
-        return invocation;
+        return new LoaderInvocation(loader, Limiter, time, request, OnCompleted) { OnClosing = onClosing };
 
         void OnCompleted(LoaderInvocation completed, LoadResult[] results)
         {
             try
             {
-                onCompleted(flights, results);
+                onCompleted(completed, results);
             }
             finally
             {
@@ -54,6 +44,15 @@ internal sealed class LoaderRunner(GroupOptions options, LoaderInvoker loader, M
                 if (IsStopped && _invocations.IsEmpty) _drained.TrySetResult();
             }
         }
+    }
+
+    /// <summary>Starts or queues a call.</summary>
+    public void Start(LoaderInvocation invocation)
+    {
+        // Add the call before starting it, because it can complete synchronously and then removes itself.
+        _invocations[invocation] = true;
+        if (!IsStopped) invocation.Start();
+        if (IsStopped) invocation.Abort();
     }
 
     /// <summary>Aborts all calls. Their waiting callers get a timeout.</summary>

@@ -18,9 +18,8 @@ internal sealed class ReadThroughLoader(
     OriginHealth origin,
     EntryEventDispatcher observer,
     GroupCounters counters,
-    RequestLog log,
+    LoaderRunner runner,
     LoadFailureLog failures,
-    BackgroundTasks tasks,
     MonotonicTime clock,
     TimeProvider time) : IAsyncDisposable
 {
@@ -44,6 +43,9 @@ internal sealed class ReadThroughLoader(
     // Race 3: a tag is removed during a load. The load's tags are unknown until it ends, so callers keep joining it. If
     // the result has the tag, it is not stored, and the callers that may have arrived after the removal load again.
     // Their second load began after they arrived, so they take its result whatever is removed meanwhile.
+    //
+    // A loader that reads its own group joins only a call with a single key. A call with other keys may be its own, or
+    // may wait for its own. The read therefore detaches such a flight, and replaces it.
 
     /// <summary>
     /// The number of queued background refreshes at which no more are added. No caller waits for a refresh, so a slow
@@ -59,7 +61,6 @@ internal sealed class ReadThroughLoader(
     private const int MaxPrivateKeys = 256;
 
     private readonly SuspendedWaiterTable _suspended = new(time);
-    private readonly LoaderRunner _runner = new(options, new LoaderInvoker(options, log, failures, tasks), clock, time);
 
     // The hashes of keys whose last result was private, indexed by hash. Their callers do not first wait for a shared
     // load, which would double their latency. A collision only costs that wait.
@@ -69,8 +70,13 @@ internal sealed class ReadThroughLoader(
     /// <summary>Whether any call of <see cref="LoadAsync"/> is still waiting for its loads.</summary>
     public bool HasCallers => Volatile.Read(ref _callerCount) > 0;
 
+    /// <summary>Receives each result with a <see cref="LoadResult.Original"/> before its entry is stored.</summary>
+    public Action<CacheKey, LoadResult>? OnOriginal { get; set; }
+
+    public LoadMerger Merger { get; } = new(options, runner, failures, clock);
+
     /// <inheritdoc cref="LoaderInvoker.Scheduler"/>
-    public TaskScheduler Scheduler => _runner.Scheduler;
+    public TaskScheduler Scheduler => runner.Scheduler;
 
     /// <summary>The lender of this group's loader that runs the calling code, or null outside such a loader.</summary>
     public PermitLender? CurrentLender => PermitLender.Find(Limiter);
@@ -78,7 +84,7 @@ internal sealed class ReadThroughLoader(
     /// <inheritdoc cref="LoadLimiter.WasOverloaded"/>
     public bool WasOverloaded => Limiter.WasOverloaded;
 
-    private LoadLimiter Limiter => _runner.Limiter;
+    private LoadLimiter Limiter => runner.Limiter;
 
     /// <summary>
     /// Gives each waiter its outcome: from the store if the key has been cached meanwhile, otherwise from a new or
@@ -94,8 +100,8 @@ internal sealed class ReadThroughLoader(
         Interlocked.Increment(ref _callerCount);
         try
         {
-            bool isOneCall = options.BatchLoader is not null || waiters.Length == 1;
-            await (isOneCall ? BeginAsync(waiters, wait.Start, wait) : FeedAsync(waiters, wait));
+            FlightWaiter[][] calls = waiters is [_] ? [waiters] : Merger.Split(waiters, static waiter => waiter.Key);
+            await (calls is [_] ? BeginAsync(waiters, wait.Start, wait) : FeedAsync(calls, wait));
             counters.StaleAnswers.Add(
                 waiters.Count(static waiter => waiter.Outcome is FoundLoad { CacheStatus.IsStale: true }));
         }
@@ -131,7 +137,9 @@ internal sealed class ReadThroughLoader(
     /// Calls the loader once for keys that other members own, and returns the results without storing them. The call
     /// counts against the limit on concurrent loads.
     /// </summary>
-    /// <param name="flights">The loads, which no other caller can join. Several require a batch loader.</param>
+    /// <param name="flights">
+    /// The loads, which no other caller can join. They are one part of a <see cref="LoadMerger.Split"/>.
+    /// </param>
     /// <param name="timeout">
     /// The caller's request timeout. It limits the wait for a permit, unless the load timeout is explicit or the read
     /// is nested.
@@ -148,19 +156,28 @@ internal sealed class ReadThroughLoader(
 
         // The limiter never rejects a call without a deadline, so a loader's call stays queued until it gets the loan.
         TimeSpan? deadline = isRefresh || isNested ? null : clock.PreciseNow + timeout;
-        LoaderInvocation invocation = _runner.Start(flights, purpose, deadline, OnCompleted);
+        Merger.Start(new LoadRequest(flights, purpose, clock.PreciseNow, deadline, OnCompleted));
         if (!isRefresh) counters.Loads.Add(flights.Length);
         counters.LoadsDeduplicated.Add(flights.Length);
-        try
+
+        // The request is queued again if it is a part of a merged call that fails.
+        for (TimeSpan wait = timeout; !completion.Task.IsCompleted; wait = options.LoadTimeout)
         {
-            await completion.Task.CompletesWithinAsync(timeout, time, cancellationToken);
-        }
-        finally
-        {
-            for (int i = 0; i < flights.Length && !invocation.HasStarted; i++) invocation.Abandon();
+            LoaderInvocation call;
+            try
+            {
+                await completion.Task.CompletesWithinAsync(wait, time, cancellationToken);
+            }
+            finally
+            {
+                call = flights[0].Call!;
+                for (int i = 0; i < flights.Length && !call.HasStarted; i++) call.Abandon();
+            }
+
+            // The call stays in the queue if other callers wait for it.
+            if (!call.HasStarted && !completion.Task.IsCompleted) return [.. flights.Select(_ => LoadResult.Busy)];
         }
 
-        await completion.Task.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, cancellationToken);
         await IoThread.LeaveAsync(); // Leave the loader's thread, which has completed the call.
         return await completion.Task;
 
@@ -178,7 +195,7 @@ internal sealed class ReadThroughLoader(
     }
 
     /// <inheritdoc cref="LoaderRunner.DisposeAsync"/>
-    public ValueTask DisposeAsync() => _runner.DisposeAsync();
+    public ValueTask DisposeAsync() => runner.DisposeAsync();
 
     // Returns how long a load may wait for a permit, if its request has the given timeout.
     private TimeSpan GetQueueTimeout(TimeSpan timeout)
@@ -187,30 +204,30 @@ internal sealed class ReadThroughLoader(
         return mayWaitLonger ? options.LoadTimeout : timeout;
     }
 
-    // Loads a batch with no more keys at a time than there are permits. The batch thus cannot fill the queue, which
+    // Loads a batch with no more calls at a time than there are permits. The batch thus cannot fill the queue, which
     // would reject its own last keys and the keys of other callers.
-    private async Task FeedAsync(FlightWaiter[] waiters, LoadWait wait)
+    private async Task FeedAsync(FlightWaiter[][] calls, LoadWait wait)
     {
-        int fed = Math.Min(waiters.Length, options.MaxConcurrentLoads);
-        await Task.WhenAll(Array.ConvertAll(waiters[..fed], FeedFromAsync));
+        int fed = Math.Min(calls.Length, options.MaxConcurrentLoads);
+        await Task.WhenAll(Array.ConvertAll(calls[..fed], FeedFromAsync));
 
         // The caller asks again for the keys that this request had no time for.
-        foreach (FlightWaiter waiter in waiters.Skip(fed))
+        foreach (FlightWaiter waiter in calls.Skip(fed).SelectMany(static call => call))
         {
             waiter.IssuedTicket = waiter.PresentedTicket != 0 ? waiter.PresentedTicket : entries.NextVersion();
         }
 
-        async Task FeedFromAsync(FlightWaiter waiter)
+        async Task FeedFromAsync(FlightWaiter[] call)
         {
-            await BeginAsync([waiter], wait.Start, wait);
-            while (waiter.IssuedTicket == 0 && clock.PreciseNow < wait.AnswerAt)
+            await BeginAsync(call, wait.Start, wait);
+            while (Array.TrueForAll(call, static each => each.IssuedTicket == 0) && clock.PreciseNow < wait.AnswerAt)
             {
                 int next = Interlocked.Increment(ref fed) - 1;
-                if (next >= waiters.Length) return;
+                if (next >= calls.Length) return;
 
-                waiter = waiters[next];
-                waiter.HasBegunLate = true;
-                await BeginAsync([waiter], clock.PreciseNow, wait);
+                call = calls[next];
+                foreach (FlightWaiter waiter in call) waiter.HasBegunLate = true;
+                await BeginAsync(call, clock.PreciseNow, wait);
             }
         }
     }
@@ -299,7 +316,8 @@ internal sealed class ReadThroughLoader(
             }
 
             Flight? running = flights.FindLocked(key);
-            bool joins = running is not null && !isPrivate;
+            bool replaces = running is not null && MayWaitFor(running, waiter) && !started.Contains(running);
+            bool joins = running is not null && !isPrivate && !replaces;
             bool wouldQueue = joins ? running!.Call is not { HasStarted: true } : !CanStart(started);
             if (wouldQueue && waiter.Nesting is LoadNesting.NeedsFreePermit)
             {
@@ -317,12 +335,17 @@ internal sealed class ReadThroughLoader(
 
             // Writes find only one flight per key, so a further flight must not store its result.
             Flight flight = CreateFlight(key, waiter.Depth);
-            if (running is null) flights.AddLocked(flight);
+            if (replaces) flights.DetachLocked(key);
+            if (running is null || replaces) flights.AddLocked(flight);
             else flight.IsDetached = true;
             waiter.Start(flight);
             started.Add(flight);
         }
     }
+
+    // Returns whether a flight's call may wait for the loader whose read needs that flight.
+    private bool MayWaitFor(Flight flight, FlightWaiter waiter) =>
+        waiter.Depth > 0 && options.BatchLoader is not null && flight.Call is not { IsAlone: true };
 
     // Returns whether a further load would get a permit at once, or be part of a batch that is starting.
     private bool CanStart(List<Flight> started) => Limiter.HasFreePermit || started.Count > 0;
@@ -337,7 +360,7 @@ internal sealed class ReadThroughLoader(
         if (started.Count == 0) return;
 
         counters.LoadsDeduplicated.Add(started.Count);
-        _runner.Start(started, purpose, deadline, Complete);
+        Merger.Start(new LoadRequest(started, purpose, clock.PreciseNow, deadline, Complete));
     }
 
     private void Complete(IReadOnlyList<Flight> completed, LoadResult[] results)
@@ -353,6 +376,7 @@ internal sealed class ReadThroughLoader(
         {
             RecordHealth(flight, result);
             if (!result.IsFailure) RecordPrivacy(flight, result.IsPrivate);
+            if (result.Original is not null) OnOriginal?.Invoke(flight.Key, result);
             outcome = StoreResult(flight, result);
 
             // Count the load only after storing the result, so that anyone who sees the counter change also finds the
@@ -360,7 +384,7 @@ internal sealed class ReadThroughLoader(
             observer.OnLoaded(flight, result);
             if (flight.IsStored) observer.OnStored(flight);
         }
-        catch (ObjectDisposedException) when (_runner.IsStopped)
+        catch (ObjectDisposedException) when (runner.IsStopped)
         {
             // Ignore the error, because the node is shutting down and has disposed the store. The waiting callers get
             // "timed out".
@@ -381,7 +405,7 @@ internal sealed class ReadThroughLoader(
 
     private void RecordHealth(Flight flight, LoadResult result)
     {
-        if (result.Status is LoadStatus.Busy || _runner.IsStopped) return;
+        if (result.Status is LoadStatus.Busy || runner.IsStopped) return;
 
         bool hasTimedOut = result.Status is LoadStatus.TimedOut;
         if (hasTimedOut) failures.Record("The origin did not respond within the load timeout.", exception: null);

@@ -303,9 +303,11 @@ internal sealed class LocalGroup : IAsyncDisposable
     /// <summary>Begins to load missing keys with the loader in <see cref="Options"/>. Requires the flights.</summary>
     public void StartLoader()
     {
+        var failures = new LoadFailureLog(Name, _node.Logger, _node.Time);
+        var invoker = new LoaderInvoker(Options, _node.RequestLog, failures, _node.Tasks);
+        var runner = new LoaderRunner(Options, invoker, _node.Time, _node.TimeProvider);
         Loader = new ReadThroughLoader(
-            Options, LoadResults, Flights!, Origin, Events, Counters, _node.RequestLog,
-            new LoadFailureLog(Name, _node.Logger, _node.Time), _node.Tasks, _node.Time, _node.TimeProvider);
+            Options, LoadResults, Flights!, Origin, Events, Counters, runner, failures, _node.Time, _node.TimeProvider);
         KeyReader.Loader = Loader;
     }
 

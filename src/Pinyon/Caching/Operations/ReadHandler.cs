@@ -206,6 +206,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         if (waiter.IssuedTicket != 0)
         {
             TimeSpan extension = waiter.Flight?.Call?.Extension ?? TimeSpan.Zero;
+            if (waiter.Flight is { IsMerged: true }) extension += group.Options.LoadTimeout;
             double timeout = group.LoadLeases.LoadTimeoutMilliseconds + extension.TotalMilliseconds;
             var load = new RunningLoad(waiter.IssuedTicket, (uint)timeout);
             return new PeerResult(PeerStatus.LoadRunning) { Detail = load };

@@ -59,6 +59,8 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
 
     public GroupAnalyzer Analyzer => router.LocalGroup.Analyzer;
 
+    public UnsharedLoader Unshared { get; } = new(router, node.Tasks);
+
     /// <summary>The group's staleness audit, or null if it is turned off.</summary>
     public StalenessAuditor? Auditor { get; init; }
 
@@ -110,21 +112,6 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         PeerOperation.Load,
         Array.ConvertAll(requests, request => new PeerItem(request.Key) { IsForL1 = request.IsForL1 }),
         cancellationToken);
-
-    /// <summary>Runs this node's loader for one caller and a key of any owner, and stores nothing.</summary>
-    /// <exception cref="CacheException">The load has failed, has timed out, or has got no permit.</exception>
-    public async ValueTask<LoadResult> LoadUnsharedAsync(CacheKey key, CancellationToken cancellationToken)
-    {
-        PermitLender? lender = router.FindLender(PeerOperation.Load);
-        var flight = new Flight(key, version: 0) { Depth = lender?.Depth ?? 0 };
-        LoadPurpose purpose = lender is null ? LoadPurpose.Read : LoadPurpose.NestedRead;
-        Task<LoadResult[]> load = router.LocalGroup.Loader!.InvokeAsync(
-            [flight], router.CreateDeadline().Remaining, purpose, cancellationToken);
-        if (lender is not null) node.Tasks.Observe(lender.LendAsync(flight.BorrowPermit, until: load));
-
-        LoadResult result = (await load)[0];
-        return result.IsFailure ? throw LeasedLoadRunner.ToOutcome(LoadOutcome.FromFailure(result)).Error! : result;
-    }
 
     /// <summary>Releases the <see cref="L2Result.LoadLease"/> of a reader that will not load the key.</summary>
     public void ReleaseLoadLease(in CacheKey key, ulong token)

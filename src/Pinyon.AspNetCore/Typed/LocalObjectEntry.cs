@@ -1,0 +1,35 @@
+using Pinyon.AspNetCore.L1;
+using Pinyon.NearCaching;
+
+namespace Pinyon.AspNetCore.Typed;
+
+/// <summary>
+/// The L1 entry of an object that only this instance has. It is no hit without a valid token, but it stays, because
+/// the owner's entry may turn out to be unchanged.
+/// </summary>
+internal sealed class LocalObjectEntry<T>(LocalObject<T> held, EntryChangeToken? token = null, long expiresAt = 0)
+    : L1Entry<T>(token, held.Value with { Size = held.Value.Size + ExtraBytes }, expiresAt)
+{
+    /// <summary>The memory of a <see cref="LocalObject{T}"/> with its texts.</summary>
+    private const int ExtraBytes = 400;
+
+    public LocalObject<T> Object => held;
+
+    public override bool IsObsolete(long now) =>
+        now >= Math.Max(held.RetainedUntil, ExpiresAt) || ChangeToken?.CheckRemovals() is false;
+}
+
+/// <summary>A loaded object that its JSON does not restore. Its times are on the clock by which entries expire.</summary>
+/// <param name="Value">The object's snapshot.</param>
+/// <param name="RetainedUntil">The time from which no entry is expected to need the object.</param>
+internal sealed record LocalObject<T>(L1Value<T> Value, long RetainedUntil)
+{
+    /// <summary>The content type of the entry for which the object stands, or null if it stands for no entry.</summary>
+    public string? LoadId { get; init; }
+
+    /// <summary>The object's own expiration, if it stems from a later load than the entry.</summary>
+    public long ExpiresAt { get; init; } = long.MaxValue;
+
+    /// <summary>The <see cref="LoadResult.Validator"/> of that later load, or null.</summary>
+    public string? Validator { get; init; }
+}

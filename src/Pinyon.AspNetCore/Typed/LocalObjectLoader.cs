@@ -1,0 +1,145 @@
+using System.Collections.Concurrent;
+using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.L1;
+using Pinyon.AspNetCore.Serialization;
+using Pinyon.FrontEnds;
+using Pinyon.NearCaching;
+using Pinyon.Values;
+
+namespace Pinyon.AspNetCore.Typed;
+
+/// <summary>Loads the objects that their JSON does not restore once in this instance, and keeps them in L1.</summary>
+/// <remarks>
+/// The owner stores such a value as an <see cref="TypeIdentifier.Unreadable"/> entry, whose content type identifies its
+/// load. The instance that ran the load keeps that object. Another instance first takes the entry's change token, and
+/// then loads an object, which is therefore at least as new as the entry. Either object is a hit only while the token
+/// is valid, so whatever replaces or removes the entry invalidates the objects of all instances.
+/// </remarks>
+internal sealed class LocalObjectLoader<TKey, TValue>(
+    GroupApi group, KeyFormat<TKey> keyFormat, TypedL1<TKey> l1, TypeMismatchReporter log)
+    where TKey : notnull
+{
+    private readonly L2Cache _l2 = group.L2;
+    private readonly ConcurrentDictionary<string, Task> _running = new(StringComparer.Ordinal);
+
+    /// <summary>Whether the last object could not be kept, so that waiting for another caller's is useless.</summary>
+    private volatile bool _hasFailedToKeep;
+
+    /// <summary>Keeps the object of a load that is about to become the key's entry.</summary>
+    public void OnLoaded(CacheKey key, LoadResult loaded)
+    {
+        string text = key.ToString();
+        if (loaded.Original is UnsharedObject<TValue> original
+            && keyFormat.TryParse(text, out TKey? parsed)
+            && Hold(original, loaded, text) is { } held)
+        {
+            l1.Put(parsed, text, new LocalObjectEntry<TValue>(held with { LoadId = loaded.ContentType }));
+        }
+    }
+
+    /// <summary>Gets a copy of the object that this instance already has for the entry in an owner's reply.</summary>
+    public bool TryRead(in TypedRead<TKey> read, in L2Result reply, out TValue? value)
+    {
+        value = default;
+        if (Find(read, reply) is not { } known || read.SentAt >= known.ExpiresAt) return false;
+        if (!known.Value.TryRead(out value)) return false;
+
+        Keep(read, reply, known, value);
+        return true;
+    }
+
+    /// <summary>Gets an object for one caller from this instance's loader.</summary>
+    /// <param name="read">The read.</param>
+    /// <param name="reply">The owner's reply. An object is kept only if this has an unreadable entry.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The object, or else the loader's result, whose value is missing or has an equal copy.</returns>
+    public async ValueTask<(TValue? Value, LoadResult? Other)> LoadAsync(
+        TypedRead<TKey> read, L2Result reply, CancellationToken cancellationToken)
+    {
+        // 1. Wait for another caller's load of the key. A loader does not wait, because that load may wait for it.
+        var own = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        bool isShared = reply.ChangeToken is not null && !_hasFailedToKeep && !_l2.Unshared.IsInLoader;
+        if (isShared && _running.GetOrAdd(read.Text, own.Task) is var running && running != own.Task)
+        {
+            await running.WaitAsync(cancellationToken);
+            if (l1.Read(read.Key, out TValue? kept) is not null) return (kept, null);
+        }
+
+        try
+        {
+            // 2. Load the object, unless the database confirms the one that has expired.
+            LocalObject<TValue>? known = Find(read, reply);
+            LoadResult loaded =
+                await _l2.Unshared.LoadAsync(read.StoredKey, known?.Validator, read.Batch, cancellationToken);
+            if (loaded.Status is LoadStatus.NotModified)
+            {
+                TValue copy = known!.Value.Copier is { } copier ? copier.Copy(known.Value.Value) : known.Value.Value;
+                Keep(read, reply, known with { ExpiresAt = GetEnd(read, loaded) }, copy);
+                return (copy, null);
+            }
+
+            if (loaded.Original is not UnsharedObject<TValue> original) return (default, loaded);
+
+            // 3. Keep it under the entry's token. Every instance hears of every removal, so the token can watch
+            //    further tags. A later token would not know about their earlier removals.
+            if (Hold(original, loaded, read.Text) is { } held && loaded.IsStorable && reply.ChangeToken is { } token)
+            {
+                string? loadId = token.AddTags(loaded.Tags) ? null : reply.Entry?.ContentType;
+                held = held with { LoadId = loadId, ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator };
+                Keep(read, reply, held, original.Value);
+            }
+
+            return original.IsConsumed ? throw new NotSupportedException(original.Loss) : (original.Value, null);
+        }
+        finally
+        {
+            _running.TryRemove(new(read.Text, own.Task));
+            own.SetResult();
+        }
+    }
+
+    private static long GetEnd(in TypedRead<TKey> read, LoadResult loaded) =>
+        loaded.TimeToLive is { Ticks: >= 0 } life ? read.SentAt + EntryLifetime.ToMilliseconds(life, 0) : long.MaxValue;
+
+    private LocalObject<TValue>? Find(in TypedRead<TKey> read, in L2Result reply) =>
+        l1.Find(read.Key, read.Text) is LocalObjectEntry<TValue> { Object: var known }
+        && UnsharedObject.IsLoadId(known.LoadId)
+        && known.LoadId == reply.Entry?.ContentType
+            ? known
+            : null;
+
+    // Takes a snapshot, so that the caller may modify the original.
+    private LocalObject<TValue>? Hold(UnsharedObject<TValue> original, LoadResult loaded, string text)
+    {
+        L1Value<TValue> held = default;
+        string? obstacle = null;
+        bool isHeld = l1.MaxEntrySize > 0
+            && !original.IsConsumed
+            && L1Value<TValue>.TryHoldLocal(original.Value, l1.MaxEntrySize, out held, out obstacle);
+        _hasFailedToKeep = !isHeld || !loaded.IsStorable;
+        if (!isHeld)
+        {
+            log.ReportLoss($"{original.Loss} {obstacle}".TrimEnd());
+            return null;
+        }
+
+        // An entry that the database confirms can outlive its first time to live.
+        log.ReportLocal(original.Loss);
+        TimeSpan? life = loaded.Validator is null ? loaded.TimeToLive ?? group.Options.LoadedTimeToLive : null;
+        long retention = life is { Ticks: >= 0 } ? EntryLifetime.ToMilliseconds(life, 0) : EntryLifetime.MaxMilliseconds;
+        held = held with { Size = held.Size + (sizeof(char) * text.Length) };
+        return new LocalObject<TValue>(held, RetainedUntil: _l2.EntryTime.Now + (loaded.IsStorable ? retention : 0));
+    }
+
+    private void Keep(in TypedRead<TKey> read, in L2Result reply, LocalObject<TValue> held, TValue? value)
+    {
+        long now = _l2.Time.Now;
+        if (reply is not { Entry: { } entry, ChangeToken: { } token }) return;
+        if (!token.IsValid(now, _l2.GetEntryTime(now))) return;
+
+        long entryEnd = EntryLifetime.GetEnd(read.SentAt, TimeMath.ToMilliseconds(entry.TimeToLive));
+        long expiresAt = Math.Min(held.ExpiresAt, entryEnd);
+        l1.Put(read.Key, read.Text, new LocalObjectEntry<TValue>(held, token, expiresAt));
+        read.Nested?.Complete(expiresAt - read.SentAt, token.Tags, value);
+    }
+}

@@ -1,0 +1,65 @@
+using System.Runtime.CompilerServices;
+using Pinyon.AspNetCore.L1;
+using Pinyon.FrontEnds;
+using Pinyon.NearCaching;
+
+namespace Pinyon.AspNetCore.Typed;
+
+/// <summary>The in-process (L1) cache of a typed group, which finds an entry by its key or by the key's text.</summary>
+/// <remarks>This is a struct, so that a hit follows no further reference.</remarks>
+internal readonly struct TypedL1<TKey> : IDisposable
+    where TKey : notnull
+{
+    // The group has one of these caches. An application's format needs the text, because equal keys can have different
+    // texts, as two offsets of one instant do.
+    private readonly L1Cache<TKey>? _byKey;
+    private readonly L1Cache<string>? _byText;
+
+    private readonly KeyFormat<TKey> _keyFormat;
+
+    public TypedL1(GroupApi group, KeyFormat<TKey> keyFormat, L1Budget budget)
+    {
+        _keyFormat = keyFormat;
+        if (keyFormat is CheckedKeyFormat<TKey>) _byText = new(group, budget) { ReportsShortage = true };
+        else _byKey = new(group, budget) { ReportsShortage = true };
+    }
+
+    /// <inheritdoc cref="L1Cache{TKey}.MaxEntrySize"/>
+    public long MaxEntrySize => _byKey?.MaxEntrySize ?? _byText!.MaxEntrySize;
+
+    /// <inheritdoc cref="L1Cache{TKey}.Read"/>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public L1Entry? Read<TValue>(TKey key, out TValue? value) =>
+        _byKey is not null ? _byKey.Read(key, out value) : ReadByText(key, out value);
+
+    /// <inheritdoc cref="L1Cache{TKey}.Find"/>
+    public L1Entry? Find(TKey key, string text) => _byKey is not null ? _byKey.Find(key) : _byText!.Find(text);
+
+    /// <inheritdoc cref="L1Cache{TKey}.Admits" path="/summary"/>
+    public bool Admits(in TypedRead<TKey> read, bool needsToken) =>
+        _byKey?.Admits(read.Key, read.StoredKey, needsToken) ?? _byText!.Admits(read.Text, read.StoredKey, needsToken);
+
+    /// <inheritdoc cref="L1Cache{TKey}.Fill" path="/summary"/>
+    public bool Fill<TValue>(in TypedRead<TKey> read, EntryChangeToken token, in L1Value<TValue> held, long expiresAt) =>
+        _byKey?.Fill(read.Key, token, held, expiresAt) ?? _byText!.Fill(read.Text, token, held, expiresAt);
+
+    /// <inheritdoc cref="L1Cache{TKey}.Put"/>
+    public void Put(TKey key, string text, L1Entry entry)
+    {
+        _byKey?.Put(key, entry);
+        _byText?.Put(text, entry);
+    }
+
+    public void Dispose()
+    {
+        _byKey?.Dispose();
+        _byText?.Dispose();
+    }
+
+    private L1Entry? ReadByText<TValue>(TKey key, out TValue? value)
+    {
+        var format = (CheckedKeyFormat<TKey>)_keyFormat;
+        string text = format.GetText(key);
+        return _byText!.Read(text, out value) is { } entry && format.IsKeyOf(key, text) ? entry : null;
+    }
+}
