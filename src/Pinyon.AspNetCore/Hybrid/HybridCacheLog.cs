@@ -33,14 +33,14 @@ internal static partial class HybridCacheLog
         "HybridCache did not store a value in the cluster, for the key '{Key}'. {Reason} Alternatively, set "
         + "PinyonEntryOptions.IsLocalOnly = true to cache the object itself in each instance. This message appears "
         + "once for each type.")]
-    public static partial void LossyValue(ILogger logger, LogLevel level, string key, string reason);
-
-    [LoggerMessage(EventId = Id, Message =
-        "HybridCache did not store a value in the cluster, for the key '{Key}'. The serializer cannot write this "
-        + "{Type}. If the exception names a cycle, put [JsonIgnore] on the reference to the parent. Otherwise change "
-        + "the type, register another serializer, or set IsLocalOnly. This message appears once for each type.")]
     public static partial void SerializationFailed(
-        ILogger logger, LogLevel level, string key, Type type, Exception exception);
+        ILogger logger, LogLevel level, string key, string reason, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Level = LogLevel.Information, Message =
+        "HybridCache keeps values of {Type}, such as that of '{Key}', in the local cache of each instance that loads "
+        + "them. No change is needed, unless the instances should share one load, which this prevents: {Reason} This "
+        + "message appears once for each type.")]
+    public static partial void LocalObject(ILogger logger, Type type, string key, string reason);
 
     [LoggerMessage(EventId = Id, Level = LogLevel.Information, Message =
         "Entries that depend on {Tables} of the database {Database} live only for MaxStaleness, 15 seconds by "

@@ -25,6 +25,7 @@ internal sealed class HybridEventReporter
     private readonly StripedCounter[] _counts = [.. Kinds.Select(_ => new StripedCounter())];
     private readonly long[] _nextLogTimes = new long[Kinds.Length];
     private readonly ConcurrentDictionary<Type, bool> _failedTypes = new();
+    private readonly ConcurrentDictionary<Type, bool> _localTypes = new();
     private readonly LogLevel[] _logLevels;
     private readonly KeyValuePair<string, object?> _groupTag;
     private readonly Action<HybridCacheEvent>? _handler;
@@ -97,15 +98,37 @@ internal sealed class HybridEventReporter
         if (hasListeners) Publish(new() { Kind = kind, Key = key, Exception = exception }, tags ?? []);
     }
 
+    /// <summary>Reports that each instance keeps its own object. The log gets the cause once for each type.</summary>
+    public void ReportLocalObject(Type type, string key, IEnumerable<string>? tags, Exception cause)
+    {
+        bool isLogged = _logLevels[(int)HybridCacheEventKind.SerializationFailed] is not LogLevel.None;
+        if (isLogged && _localTypes.TryAdd(type, true))
+        {
+            HybridCacheLog.LocalObject(_logger, type, Sanitize(key), SafeText.Escape(cause.Message));
+        }
+
+        Report(HybridCacheEventKind.SerializationFailed, key, tags, cause);
+    }
+
     /// <summary>Reports that a value has no equal copy. The log gets the cause once for each type.</summary>
-    public void ReportSerializationFailure(Type type, string key, IEnumerable<string>? tags, Exception cause)
+    /// <param name="type">The cached type.</param>
+    /// <param name="key">The key.</param>
+    /// <param name="tags">The call's tags.</param>
+    /// <param name="cause">The serializer's exception, or the loss.</param>
+    /// <param name="obstacle">The reason why this instance cannot keep a factory's object either, or null.</param>
+    public void ReportSerializationFailure(
+        Type type, string key, IEnumerable<string>? tags, Exception cause, string? obstacle)
     {
         LogLevel level = _logLevels[(int)HybridCacheEventKind.SerializationFailed];
         if (level is not LogLevel.None && _failedTypes.TryAdd(type, true))
         {
-            string safeKey = Sanitize(key);
-            if (cause is LossyValueException) HybridCacheLog.LossyValue(_logger, level, safeKey, cause.Message);
-            else HybridCacheLog.SerializationFailed(_logger, level, safeKey, type, cause);
+            bool isLoss = cause is LossyValueException;
+            string reason = isLoss
+                ? cause.Message
+                : $"The serializer cannot write this {type}. If the exception names a cycle, put [JsonIgnore] on the "
+                    + "reference to the parent. Otherwise change the type, or register another serializer.";
+            if (obstacle is not null) reason = $"{reason} This instance cannot keep the value either. {obstacle}";
+            HybridCacheLog.SerializationFailed(_logger, level, Sanitize(key), reason, isLoss ? null : cause);
         }
 
         Report(HybridCacheEventKind.SerializationFailed, key, tags, cause);

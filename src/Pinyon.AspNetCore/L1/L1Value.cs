@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.AspNetCore.Serialization;
@@ -37,6 +38,39 @@ internal readonly record struct L1Value<T>(T Value, long Size)
             : Deserialize(codec, bytes);
     }
 
+    /// <summary>
+    /// Holds a value that has no equal serialized form. An immutable value is shared. Of any other value, each caller
+    /// receives a copy of the fields as they are now. This method never throws. The only code of the value that it may
+    /// run is a static constructor, and the <c>GetHashCode</c> and <c>Equals</c> of a hash table's keys.
+    /// </summary>
+    /// <param name="value">The value, which the caller may keep and modify.</param>
+    /// <param name="maxBytes">The most memory that the held value may take.</param>
+    /// <param name="held">The held value.</param>
+    /// <param name="obstacle">A sentence that says why the value cannot be held, and how to fix that.</param>
+    public static bool TryHoldLocal(
+        T value, long maxBytes, out L1Value<T> held, [NotNullWhen(false)] out string? obstacle)
+    {
+        held = Share(value, Unsafe.SizeOf<T>());
+        obstacle = null;
+        if (value is null || !RuntimeHelpers.IsReferenceOrContainsReferences<T>()) return true;
+        try
+        {
+            var builder = new SnapshotBuilder(maxBytes);
+            held = builder.Build(value, typeof(T).IsValueType) is { } snapshot
+                ? new(default!, builder.Size) { Copier = new SnapshotCopier(snapshot) }
+                : Share(value, builder.Size);
+            return true;
+        }
+        catch (Exception error)
+        {
+            held = default;
+            obstacle = error is LossyValueException
+                ? error.Message
+                : $"Copying the value has failed, so cache a projection of it instead: {error.Message}";
+            return false;
+        }
+    }
+
     /// <summary>Gets the value for one caller, copying it if the type is mutable.</summary>
     /// <returns>False if making the copy threw an exception.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -53,6 +87,11 @@ internal readonly record struct L1Value<T>(T Value, long Size)
     private static bool IsPartOfLargerBuffer(ReadOnlyMemory<byte> bytes) =>
         !MemoryMarshal.TryGetArray(bytes, out ArraySegment<byte> part)
         || part.Array!.Length - part.Count > MaxUnusedBytes;
+
+    private sealed class SnapshotCopier(GraphSnapshot snapshot) : ValueCopier<T>
+    {
+        public override T Copy(T held) => (T)snapshot.Copy();
+    }
 
     private sealed class Deserializer(ValueCodec<T> codec, ReadOnlyMemory<byte> bytes) : ValueCopier<T>
     {

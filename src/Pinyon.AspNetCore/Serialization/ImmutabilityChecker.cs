@@ -37,13 +37,25 @@ internal sealed class ImmutabilityChecker
 
     private static readonly ConditionalWeakTable<Type, Layout> Layouts = [];
 
+    /// <summary>The result for each object, or null if the checker is used for a single value.</summary>
+    private Dictionary<object, bool>? _results;
+
     private int _objects;
 
-    public static bool IsImmutable<T>(T value)
+    /// <summary>Returns a checker that examines each object once, however many objects of a graph lead to it.</summary>
+    public static ImmutabilityChecker CreateForGraph() => new() { _results = new(ReferenceEqualityComparer.Instance) };
+
+    public static bool IsImmutable<T>(T value) => new ImmutabilityChecker().IsImmutable(value, typeof(T).IsValueType);
+
+    public bool HasImmutableItems(Array items) => items.GetType().GetElementType() is { } type
+        && (IsAlwaysImmutable(type) || items.Cast<object?>().All(item => IsImmutable(item, type.IsValueType)));
+
+    public bool IsImmutable(object? value, bool isUnboxedStruct)
     {
+        _objects = 0;
         try
         {
-            return new ImmutabilityChecker().Check(value, typeof(T).IsValueType, depth: 0);
+            return Check(value, isUnboxedStruct, depth: 0);
         }
         catch (InvalidOperationException)
         {
@@ -103,7 +115,16 @@ internal sealed class ImmutabilityChecker
 
         Layout layout = Layouts.GetValue(value.GetType(), CreateLayout);
         if (layout.Fields is null || !(layout.IsReadOnly || isUnboxedStruct)) return false;
-        foreach (FieldInfo field in layout.Fields)
+        if (_results is null || isUnboxedStruct) return CheckParts(value, layout, depth);
+
+        // An object counts as mutable during its own check, which ends a cycle.
+        if (!_results.TryAdd(value, false)) return _results[value];
+        return _results[value] = CheckParts(value, layout, depth);
+    }
+
+    private bool CheckParts(object value, Layout layout, int depth)
+    {
+        foreach (FieldInfo field in layout.Fields!)
         {
             if (!Check(field.GetValue(value), field.FieldType.IsValueType, depth + 1)) return false;
         }

@@ -1,43 +1,64 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
+using Pinyon.AspNetCore.Serialization.Copying;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>Estimates the memory of an object graph that has no usable serialized form.</summary>
-internal static class ObjectSizeEstimator
+/// <summary>Estimates the memory of object graphs, also under native AOT. Each object counts once.</summary>
+internal sealed class ObjectSizeEstimator
 {
-    private const int BytesPerValue = 16;
+    private static readonly ConditionalWeakTable<Type, Layout> Layouts = [];
 
-    /// <summary>Returns a rough size in bytes. Stops counting above <paramref name="limit"/>.</summary>
-    public static long Estimate(object? root, long limit)
+    private readonly HashSet<object> _visited = new(ReferenceEqualityComparer.Instance);
+    private readonly Stack<(object? Value, bool IsUnboxed)> _pending = [];
+
+    /// <summary>Returns the bytes of one object, without the objects that it refers to.</summary>
+    public static long GetOwnSize(object value) => CopyCheck.Align(value switch
     {
-        HashSet<object> visited = new(ReferenceEqualityComparer.Instance);
-        Stack<object?> pending = new([root]);
+        string text => CopyCheck.ArrayBytes + ((long)sizeof(char) * text.Length),
+        Array items => CopyCheck.ArrayBytes + (items.LongLength * GetLayout(items).Bytes),
+        _ => CopyCheck.ObjectBytes + GetLayout(value).Bytes,
+    });
+
+    /// <summary>Returns the bytes that no earlier call has counted. Stops above <paramref name="limit"/>.</summary>
+    public long Estimate(object? root, long limit)
+    {
         long bytes = 0;
-        while (bytes <= limit && pending.TryPop(out object? value))
+        _pending.Push((root, IsUnboxed: false));
+        while (_pending.TryPop(out (object? Value, bool IsUnboxed) part))
         {
-            if (value is null or Pointer || value.GetType().IsPrimitive || !visited.Add(value)) continue;
-            if (value is string text)
+            if (part.Value is not { } value || (!part.IsUnboxed && !_visited.Add(value))) continue;
+            if (!part.IsUnboxed) bytes += GetOwnSize(value);
+            if (bytes > limit) break;
+            if (value is string) continue;
+
+            Layout layout = GetLayout(value);
+            foreach (FieldInfo field in layout.Fields)
             {
-                bytes += (long)sizeof(char) * text.Length;
+                _pending.Push((field.GetValue(value), field.FieldType.IsValueType));
             }
-            else if (value is Array numbers && numbers.GetType().GetElementType()!.IsPrimitive)
-            {
-                bytes += Buffer.ByteLength(numbers);
-            }
-            else
-            {
-                foreach (object? part in GetParts(value).TakeWhile(_ => bytes <= limit))
-                {
-                    bytes += BytesPerValue;
-                    pending.Push(part);
-                }
-            }
+
+            if (layout.ItemType is not { } itemType) continue;
+            foreach (object? item in (Array)value) _pending.Push((item, itemType.IsValueType));
         }
 
         return bytes;
     }
 
-    private static IEnumerable<object?> GetParts(object value) => value is Array items
-        ? items.Cast<object?>()
-        : value.GetType().GetAllFields().Select(field => field.GetValue(value));
+    private static Layout GetLayout(object value) => Layouts.GetValue(value.GetType(), static type =>
+        type.GetElementType() is { } item
+            ? new(RuntimeHelpers.SizeOf(item.TypeHandle), [], HasReferences(item) ? item : null)
+            : new(
+                type.GetAllFields().Sum(field => RuntimeHelpers.SizeOf(field.FieldType.TypeHandle)),
+                [.. type.GetAllFields().Where(field => HasReferences(field.FieldType))],
+                ItemType: null));
+
+    private static bool HasReferences(Type type) => type.IsValueType
+        ? !type.IsPrimitive && type.GetAllFields().Any(field => HasReferences(field.FieldType))
+        : !type.IsPointer && !type.IsFunctionPointer;
+
+    /// <param name="Bytes">The size of all fields, or of one item of an array.</param>
+    /// <param name="Fields">The fields that can refer to other objects.</param>
+    /// <param name="ItemType">The type of an array's items if they can refer to other objects, or else null.</param>
+    private sealed record Layout(int Bytes, FieldInfo[] Fields, Type? ItemType);
 }

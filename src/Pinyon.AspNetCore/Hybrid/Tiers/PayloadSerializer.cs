@@ -93,14 +93,18 @@ internal sealed class PayloadSerializer(
     /// <param name="isLoaded">Whether a factory has returned the value, so each instance can load its own.</param>
     public SerializedValue<T> Serialize<T>(HybridCall call, T value, in EntryLifetime lifetime, long now, bool isLoaded)
     {
-        if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, size: 0, lifetime, now);
+        if (call.IsLocalOnly)
+        {
+            return CreateLocalOnly(call, value, L1Value<T>.Share(value, size: 0), EntryMarker.AnyType, lifetime, now);
+        }
 
         bool isConsumed = false;
+        ValueCodec<T>? codec = null;
         PooledBuffer? buffer = new();
         try
         {
             // 1. Run a lazy sequence. One that fails has lost the items before the failure.
-            ValueCodec<T> codec = codecs.GetCodec<T>();
+            codec = codecs.GetCodec<T>();
             isConsumed = true;
             value = codec.Materialize(value);
             isConsumed = false;
@@ -151,17 +155,18 @@ internal sealed class PayloadSerializer(
         }
         catch (Exception error)
         {
-            events.ReportSerializationFailure(typeof(T), call.KeyText, call.Tags, error);
-            var failed = new SerializedValue<T>(null, null, value) { Error = error, IsConsumed = isConsumed };
-            if (!IsImmutable(value)) return failed with { IsPrivate = true };
-
             // Other instances can load their own object, but would never see one that was set only here.
-            if (error is not LossyValueException || !isLoaded || isConsumed) return failed;
+            string? obstacle = null;
+            long maxBytes = Math.Max(maxPayloadBytes, call.Options.LocalSize ?? 0);
+            bool mayKeep = isLoaded && !isConsumed;
+            if (mayKeep && codec is not null && L1Value<T>.TryHoldLocal(value, maxBytes, out var held, out obstacle))
+            {
+                events.ReportLocalObject(typeof(T), call.KeyText, call.Tags, error);
+                return CreateLocalOnly(call, value, held, codec.TypeId, lifetime, now);
+            }
 
-            long size = call.Options.LocalSize ?? ObjectSizeEstimator.Estimate(value, maxPayloadBytes);
-            return size <= maxPayloadBytes
-                ? CreateLocalOnly(call, value, codecs.GetCodec<T>().TypeId, size, lifetime, now)
-                : new(null, null, value);
+            events.ReportSerializationFailure(typeof(T), call.KeyText, call.Tags, error, obstacle);
+            return new(null, null, value) { Error = error, IsConsumed = isConsumed, IsPrivate = !IsImmutable(value) };
         }
         finally
         {
@@ -244,10 +249,9 @@ internal sealed class PayloadSerializer(
     }
 
     private static SerializedValue<T> CreateLocalOnly<T>(
-        HybridCall call, T value, uint typeId, long size, in EntryLifetime lifetime, long now)
+        HybridCall call, T value, L1Value<T> held, uint typeId, in EntryLifetime lifetime, long now)
     {
         long tagBytes = lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
-        var held = L1Value<T>.Share(value, size);
         var entry = new HybridEntry<T>(call, lifetime.ReloadInfo, held, tagBytes, now, lifetime.TimeToLive);
         return new(entry, lifetime.TimeToLive > 0 ? EntryMarker.CreateValue(typeId, lifetime) : null, value);
     }

@@ -26,6 +26,9 @@ internal sealed class CopyCheck(int maxDepth, bool isOriginal)
     /// <summary>The estimated memory of the copy, in bytes. A string counts each time that it occurs.</summary>
     public long Size { get; private set; }
 
+    /// <summary>Rounds the size of an object up, as the heap does.</summary>
+    public static long Align(long bytes) => (bytes + Alignment - 1) & -Alignment;
+
     /// <summary>Begins an object or a collection, which <see cref="Leave"/> ends.</summary>
     /// <param name="isExpected">Whether the copy will have the value's runtime type and comparer.</param>
     /// <param name="bytes">The memory of the copy, without the objects that it refers to.</param>
@@ -40,15 +43,15 @@ internal sealed class CopyCheck(int maxDepth, bool isOriginal)
     public void Leave() => _depth--;
 
     /// <summary>Counts the memory of one object.</summary>
-    public void Add(long bytes) => Size += (bytes + Alignment - 1) & -Alignment;
+    public void Add(long bytes) => Size += Align(bytes);
 
     /// <summary>Counts the content of a field that only the constructor fills.</summary>
     public void AddUnwritten(object? content)
     {
         if (content is null) return;
-        long bytes = ObjectSizeEstimator.Estimate(content, MaxUnwrittenBytes);
+        long bytes = new ObjectSizeEstimator().Estimate(content, MaxUnwrittenBytes);
         HasFailed |= bytes > MaxUnwrittenBytes;
-        Add(ObjectBytes + bytes);
+        Add(bytes);
     }
 
     /// <summary>Marks the copy as invalid, and returns a placeholder.</summary>
