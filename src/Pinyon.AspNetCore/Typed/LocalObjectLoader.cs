@@ -44,7 +44,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         if (Find(read, reply) is not { } known || read.SentAt >= known.ExpiresAt) return false;
         if (!known.Value.TryRead(out value)) return false;
 
-        Keep(read, reply, known, value);
+        TryStoreAsHit(read, reply, known, value);
         return true;
     }
 
@@ -57,12 +57,13 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         TypedRead<TKey> read, L2Result reply, CancellationToken cancellationToken)
     {
         // 1. Wait for another caller's load of the key. A loader does not wait, because that load may wait for it.
-        var own = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var own = new TaskCompletionSource();
         bool isShared = reply.ChangeToken is not null && !_hasFailedToKeep && !_l2.Unshared.IsInLoader;
         if (isShared && _running.GetOrAdd(read.Text, own.Task) is var running && running != own.Task)
         {
-            await running.WaitAsync(cancellationToken);
-            if (l1.Read(read.Key, out TValue? kept) is not null) return (kept, null);
+            await running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _l2.TimeProvider, cancellationToken);
+            await IoThread.LeaveAsync(); // Leave the other caller's thread.
+            if (TryRead(read, reply, out TValue? kept) || l1.Read(read.Key, out kept) is not null) return (kept, null);
         }
 
         try
@@ -74,7 +75,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
             if (loaded.Status is LoadStatus.NotModified)
             {
                 TValue copy = known!.Value.Copier is { } copier ? copier.Copy(known.Value.Value) : known.Value.Value;
-                Keep(read, reply, known with { ExpiresAt = GetEnd(read, loaded) }, copy);
+                Store(read, reply, known with { ExpiresAt = GetEnd(read, loaded) }, copy);
                 return (copy, null);
             }
 
@@ -86,7 +87,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
             {
                 string? loadId = token.AddTags(loaded.Tags) ? null : reply.Entry?.ContentType;
                 held = held with { LoadId = loadId, ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator };
-                Keep(read, reply, held, original.Value);
+                Store(read, reply, held, original.Value);
             }
 
             return original.IsConsumed ? throw new NotSupportedException(original.Loss) : (original.Value, null);
@@ -131,15 +132,23 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         return new LocalObject<TValue>(held, RetainedUntil: _l2.EntryTime.Now + (loaded.IsStorable ? retention : 0));
     }
 
-    private void Keep(in TypedRead<TKey> read, in L2Result reply, LocalObject<TValue> held, TValue? value)
+    // A token often ends at once, when the owner invalidates the previous entry. The next read can still use the object.
+    private void Store(in TypedRead<TKey> read, in L2Result reply, LocalObject<TValue> held, TValue? value)
+    {
+        if (TryStoreAsHit(read, reply, held, value) || held.LoadId is null) return;
+        l1.Put(read.Key, read.Text, new LocalObjectEntry<TValue>(held));
+    }
+
+    private bool TryStoreAsHit(in TypedRead<TKey> read, in L2Result reply, LocalObject<TValue> held, TValue? value)
     {
         long now = _l2.Time.Now;
-        if (reply is not { Entry: { } entry, ChangeToken: { } token }) return;
-        if (!token.IsValid(now, _l2.GetEntryTime(now))) return;
+        if (reply is not { Entry: { } entry, ChangeToken: { } token }) return false;
+        if (!token.IsValid(now, _l2.GetEntryTime(now))) return false;
 
         long entryEnd = EntryLifetime.GetEnd(read.SentAt, TimeMath.ToMilliseconds(entry.TimeToLive));
         long expiresAt = Math.Min(held.ExpiresAt, entryEnd);
         l1.Put(read.Key, read.Text, new LocalObjectEntry<TValue>(held, token, expiresAt));
         read.Nested?.Complete(expiresAt - read.SentAt, token.Tags, value);
+        return true;
     }
 }

@@ -57,6 +57,7 @@ public sealed class LocalObjectTests
     [MemberData(nameof(Changes))]
     public void A_change_ends_the_objects_of_all_instances(bool inClients, string change) => Run(inClients, async () =>
     {
+        await GetAsync(0);
         for (_revision = 0; _revision < 4; _revision++)
         {
             await ChangeAsync(_instances[_revision / 2].GetGroup(Group), change);

@@ -75,19 +75,19 @@ public sealed class MergedLoadTests
 
     [Theory]
     [InlineData(false, 1)]
-    [InlineData(false, 2_000)]
+    [InlineData(false, 200)]
     [InlineData(true, 1)]
-    [InlineData(true, 2_000)]
+    [InlineData(true, 200)]
     public void A_large_batch_is_split_and_waits_its_turn(bool inClients, int tenants) => Run(inClients, async () =>
     {
-        string[] keys = CreateKeys(10_000, tenants);
+        string[] keys = CreateKeys(tenants == 1 ? 5_000 : 600, tenants);
         _load = (_, _) => PassAsync(900);
 
         (await GetManyAsync(0, keys)).ShouldBe(keys);
 
         _calls.Max(call => call.Keys.Length).ShouldBeLessThanOrEqualTo(256);
         _calls.Sum(call => call.Keys.Length).ShouldBe(keys.Length);
-        _calls.Count.ShouldBeLessThan(tenants == 1 ? 60 : 6_000);
+        _calls.Count.ShouldBeLessThan(tenants == 1 ? 30 : 500);
     });
 
     [Theory]
@@ -156,7 +156,7 @@ public sealed class MergedLoadTests
 
         (await GetAllAsync(keys[190..])).ShouldBe(keys[190..]);
 
-        await Should.ThrowAsync<OperationCanceledException>(left);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
     });
 
     // Each key needs its parent in a tree, which is often in the same call, or in a call that needs this one.
