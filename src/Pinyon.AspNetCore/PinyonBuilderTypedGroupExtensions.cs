@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -24,7 +23,8 @@ public static class PinyonBuilderTypedGroupExtensions
     /// <param name="loader">
     /// Returns a key's value, or null if the origin has none. A value type must therefore be nullable. Between the key
     /// and the token, the loader can take up to three services, which come from a new scope for each load. A key is a
-    /// string, an integer, an enum, a <see cref="Guid"/> or a <see cref="DateOnly"/>, or has a registered format.
+    /// string, an enum, a type that is <see cref="IParsable{TSelf}"/> and <see cref="IFormattable"/>, a type with a
+    /// registered format, or a tuple of these. For any other shape of loader, state the two type arguments.
     /// </param>
     /// <param name="configure">Modifies the group's options.</param>
     /// <param name="entryOptions">
@@ -45,12 +45,8 @@ public static class PinyonBuilderTypedGroupExtensions
         Func<TKey, CancellationToken, Task<TValue>> loader,
         Action<GroupOptions>? configure = null,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
-        where TKey : notnull
-    {
-        ArgumentNullException.ThrowIfNull(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, _, token) =>
-            new(loader(key, token)));
-    }
+        where TKey : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
     /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
@@ -62,12 +58,8 @@ public static class PinyonBuilderTypedGroupExtensions
         Action<GroupOptions>? configure = null,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
         where TKey : notnull
-        where T1 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
-            new(loader(key, Get<T1>(scope, keyed[^2]), token)));
-    }
+        where T1 : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
     /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
@@ -80,12 +72,8 @@ public static class PinyonBuilderTypedGroupExtensions
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
         where TKey : notnull
         where T1 : notnull
-        where T2 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
-            new(loader(key, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token)));
-    }
+        where T2 : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
     /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
@@ -99,12 +87,8 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
         where T1 : notnull
         where T2 : notnull
-        where T3 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
-            new(loader(key, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token)));
-    }
+        where T3 : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
     /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
@@ -114,12 +98,8 @@ public static class PinyonBuilderTypedGroupExtensions
         Func<TKey, CancellationToken, ValueTask<TValue>> loader,
         Action<GroupOptions>? configure = null,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
-        where TKey : notnull
-    {
-        ArgumentNullException.ThrowIfNull(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, _, token) =>
-            loader(key, token));
-    }
+        where TKey : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
     /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
@@ -130,12 +110,8 @@ public static class PinyonBuilderTypedGroupExtensions
         Action<GroupOptions>? configure = null,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
         where TKey : notnull
-        where T1 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
-            loader(key, Get<T1>(scope, keyed[^2]), token));
-    }
+        where T1 : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
     /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
@@ -147,12 +123,8 @@ public static class PinyonBuilderTypedGroupExtensions
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
         where TKey : notnull
         where T1 : notnull
-        where T2 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
-            loader(key, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token));
-    }
+        where T2 : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
 
     /// <inheritdoc cref="AddGroup{TKey, TValue}(PinyonBuilder, string, Func{TKey, CancellationToken, Task{TValue}},
     /// Action{GroupOptions}, Func{TKey, TValue, TypedEntryOptions})"/>
@@ -165,12 +137,43 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
         where T1 : notnull
         where T2 : notnull
-        where T3 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddSingle<TKey, TValue>(builder, name, loader, configure, entryOptions, (key, scope, token) =>
-            loader(key, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token));
-    }
+        where T3 : notnull =>
+        builder.AddGroup(name, (Delegate)loader, configure, entryOptions);
+
+    /// <summary>
+    /// Adds a read-through cache group of objects whose loader is any function, and registers an
+    /// <see cref="ITypedGroup{TKey, TValue}"/> for it.
+    /// </summary>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <typeparam name="TValue">The type of the cached objects. A value type must be nullable.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also its service key.</param>
+    /// <param name="loader">
+    /// Takes a key, and then any services and, optionally, a cancellation token. Returns the key's value, or null if
+    /// the origin has none, directly or as a task. The services come from a new scope for each load.
+    /// </param>
+    /// <param name="configure">Modifies the group's options.</param>
+    /// <param name="entryOptions">
+    /// Returns the lifetime and the tags of a result of the loader, even of null. They are also the defaults for a
+    /// written object.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentException">The loader has another type of key or result.</exception>
+    /// <example>
+    /// <code>
+    /// builder.AddPinyon().AddGroup&lt;int, decimal?&gt;("prices", (int id, PriceList prices) => prices.Find(id));
+    /// </code>
+    /// </example>
+    [OverloadResolutionPriority(-1)]
+    public static PinyonBuilder AddGroup<TKey, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Delegate loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull =>
+        new TypedGroupRegistrar<TKey, TValue>(builder, name) { EntryOptions = entryOptions }
+            .Add(loader, loadsBatches: false, configure);
 
     /// <summary>
     /// Adds a read-through cache group of objects, and registers an <see cref="ITypedGroup{TKey, TValue}"/> for it.
@@ -194,14 +197,12 @@ public static class PinyonBuilderTypedGroupExtensions
         Func<IReadOnlyList<TKey>, CancellationToken, Task<Dictionary<TKey, TValue>>> loader,
         Action<GroupOptions>? configure = null,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
-        where TKey : notnull
-    {
-        ArgumentNullException.ThrowIfNull(loader);
-        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, _, token) =>
-            loader(keys, token));
-    }
+        where TKey : notnull =>
+        builder.AddBatchGroup(name, (Delegate)loader, configure, entryOptions);
 
-    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
+    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}(PinyonBuilder, string, Func{IReadOnlyList{TKey},
+    /// CancellationToken, Task{Dictionary{TKey, TValue}}}, Action{GroupOptions},
+    /// Func{TKey, TValue, TypedEntryOptions})"/>
     public static PinyonBuilder AddBatchGroup<TKey, T1, TValue>(
         this PinyonBuilder builder,
         string name,
@@ -209,14 +210,12 @@ public static class PinyonBuilderTypedGroupExtensions
         Action<GroupOptions>? configure = null,
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
         where TKey : notnull
-        where T1 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, scope, token) =>
-            loader(keys, Get<T1>(scope, keyed[^2]), token));
-    }
+        where T1 : notnull =>
+        builder.AddBatchGroup(name, (Delegate)loader, configure, entryOptions);
 
-    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
+    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}(PinyonBuilder, string, Func{IReadOnlyList{TKey},
+    /// CancellationToken, Task{Dictionary{TKey, TValue}}}, Action{GroupOptions},
+    /// Func{TKey, TValue, TypedEntryOptions})"/>
     public static PinyonBuilder AddBatchGroup<TKey, T1, T2, TValue>(
         this PinyonBuilder builder,
         string name,
@@ -225,14 +224,12 @@ public static class PinyonBuilderTypedGroupExtensions
         Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
         where TKey : notnull
         where T1 : notnull
-        where T2 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, scope, token) =>
-            loader(keys, Get<T1>(scope, keyed[^3]), Get<T2>(scope, keyed[^2]), token));
-    }
+        where T2 : notnull =>
+        builder.AddBatchGroup(name, (Delegate)loader, configure, entryOptions);
 
-    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}"/>
+    /// <inheritdoc cref="AddBatchGroup{TKey, TValue}(PinyonBuilder, string, Func{IReadOnlyList{TKey},
+    /// CancellationToken, Task{Dictionary{TKey, TValue}}}, Action{GroupOptions},
+    /// Func{TKey, TValue, TypedEntryOptions})"/>
     public static PinyonBuilder AddBatchGroup<TKey, T1, T2, T3, TValue>(
         this PinyonBuilder builder,
         string name,
@@ -242,25 +239,67 @@ public static class PinyonBuilderTypedGroupExtensions
         where TKey : notnull
         where T1 : notnull
         where T2 : notnull
-        where T3 : notnull
-    {
-        object?[] keyed = GetServiceKeys(loader);
-        return AddBatch<TKey, TValue>(builder, name, loader, configure, entryOptions, (keys, scope, token) =>
-            loader(keys, Get<T1>(scope, keyed[^4]), Get<T2>(scope, keyed[^3]), Get<T3>(scope, keyed[^2]), token));
-    }
+        where T3 : notnull =>
+        builder.AddBatchGroup(name, (Delegate)loader, configure, entryOptions);
+
+    /// <summary>
+    /// Adds a read-through cache group of objects whose loader is any function of several keys, and registers an
+    /// <see cref="ITypedGroup{TKey, TValue}"/> for it.
+    /// </summary>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <typeparam name="TValue">The type of the cached objects. A value type must be nullable.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also its service key.</param>
+    /// <param name="loader">
+    /// Takes an array, a list or a sequence of keys, and then any services and, optionally, a cancellation token.
+    /// Returns a dictionary of those keys that the origin has, directly or as a task.
+    /// </param>
+    /// <param name="configure">Modifies the group's options.</param>
+    /// <param name="entryOptions">
+    /// Returns the lifetime and the tags of a value in the loader's dictionary. They are also the defaults for a
+    /// written object.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentException">The loader has another type of keys or result.</exception>
+    [OverloadResolutionPriority(-1)]
+    public static PinyonBuilder AddBatchGroup<TKey, TValue>(
+        this PinyonBuilder builder,
+        string name,
+        Delegate loader,
+        Action<GroupOptions>? configure = null,
+        Func<TKey, TValue, TypedEntryOptions>? entryOptions = null)
+        where TKey : notnull =>
+        new TypedGroupRegistrar<TKey, TValue>(builder, name) { EntryOptions = entryOptions }
+            .Add(loader, loadsBatches: true, configure);
 
     /// <summary>
     /// Adds a cache group of objects without a loader, and registers an <see cref="ITypedGroup{T}"/> for it.
     /// </summary>
-    /// <typeparam name="T">The type of the cached objects.</typeparam>
+    /// <typeparam name="T">The type of the cached objects. A value type must be nullable.</typeparam>
     /// <param name="builder">The builder of the node.</param>
     /// <param name="name">The group's name, which is also its service key.</param>
     /// <param name="configure">Modifies the group's options.</param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddTypedGroup<T>(
-        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null)
-        where T : class =>
+        this PinyonBuilder builder, string name, Action<GroupOptions>? configure = null) =>
         new TypedGroupRegistrar<string, T>(builder, name).Add(configure);
+
+    /// <summary>
+    /// Adds a cache group of objects without a loader, and registers an <see cref="ITypedGroup{TKey, TValue}"/> for it.
+    /// </summary>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <typeparam name="TValue">The type of the cached objects. A value type must be nullable.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="name">The group's name, which is also its service key.</param>
+    /// <param name="configure">
+    /// Modifies the group's options. Its <c>in</c> only distinguishes this overload from the one with a loader class.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    [OverloadResolutionPriority(-1)]
+    public static PinyonBuilder AddTypedGroup<TKey, TValue>(
+        this PinyonBuilder builder, string name, in Action<GroupOptions>? configure = null)
+        where TKey : notnull =>
+        new TypedGroupRegistrar<TKey, TValue>(builder, name).Add(configure);
 
     /// <summary>
     /// Adds a read-through cache group of objects, and registers an <see cref="ITypedGroup{T}"/> for it. When a key is
@@ -283,7 +322,8 @@ public static class PinyonBuilderTypedGroupExtensions
         var registrar = new TypedGroupRegistrar<string, T>(builder, name);
         builder.Services.TryAddScoped<TLoader>();
         bool usesDatabase = DatabaseLoaderDetector.UsesDatabase<TLoader>(builder.Services);
-        return registrar.Add(LoadAsync, loadsBatches: false, usesDatabase, configure);
+        IEnumerable<LoaderService> services = LoaderService.OfConstructor(typeof(TLoader), builder.Services);
+        return registrar.Add(LoadAsync, services, loadsBatches: false, usesDatabase, configure);
 
         static async ValueTask<Func<string, LoadedObject<T>>> LoadAsync(
             string[] keys, IServiceProvider scope, CancellationToken cancellationToken)
@@ -294,7 +334,10 @@ public static class PinyonBuilderTypedGroupExtensions
         }
     }
 
-    /// <summary>Lets all typed groups of the application use a type as their key.</summary>
+    /// <summary>
+    /// Lets all typed groups of the application use a type as their key, or as a part of a tuple. The format replaces
+    /// the type's built-in one.
+    /// </summary>
     /// <typeparam name="TKey">The type of the keys.</typeparam>
     /// <param name="builder">The builder of the node.</param>
     /// <param name="format">Returns the text under which a key is stored. Different keys need different texts.</param>
@@ -310,60 +353,7 @@ public static class PinyonBuilderTypedGroupExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(format);
         ArgumentNullException.ThrowIfNull(parse);
-        builder.Services.AddSingleton<KeyFormat<TKey>>(new CheckedKeyFormat<TKey>(format, parse));
+        builder.Services.AddKeyedSingleton<KeyFormat>(typeof(TKey), new CheckedKeyFormat<TKey>(format, parse));
         return builder;
-    }
-
-    // Index the result from its end, because the delegate of an extension method hides the first parameter.
-    private static object?[] GetServiceKeys(Delegate loader)
-    {
-        ArgumentNullException.ThrowIfNull(loader);
-        return Array.ConvertAll(
-            loader.Method.GetParameters(), static each => each.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key);
-    }
-
-    private static T Get<T>(IServiceProvider scope, object? key)
-        where T : notnull => key is null ? scope.GetRequiredService<T>() : scope.GetRequiredKeyedService<T>(key);
-
-    private static PinyonBuilder AddSingle<TKey, TValue>(
-        PinyonBuilder builder,
-        string name,
-        Delegate original,
-        Action<GroupOptions>? configure,
-        Func<TKey, TValue, TypedEntryOptions>? entryOptions,
-        Func<TKey, IServiceProvider, CancellationToken, ValueTask<TValue>> loader)
-        where TKey : notnull
-    {
-        return new TypedGroupRegistrar<TKey, TValue>(builder, name) { EntryOptions = entryOptions }
-            .Add(LoadAsync, loadsBatches: false, DatabaseLoaderDetector.UsesDatabase(original), configure);
-
-        async ValueTask<Func<TKey, LoadedObject<TValue>>> LoadAsync(
-            TKey[] keys, IServiceProvider scope, CancellationToken token)
-        {
-            TValue value = await loader(keys[0], scope, token);
-            return key => new(value, entryOptions?.Invoke(key, value) ?? default);
-        }
-    }
-
-    private static PinyonBuilder AddBatch<TKey, TValue>(
-        PinyonBuilder builder,
-        string name,
-        Delegate original,
-        Action<GroupOptions>? configure,
-        Func<TKey, TValue, TypedEntryOptions>? entryOptions,
-        Func<TKey[], IServiceProvider, CancellationToken, Task<Dictionary<TKey, TValue>>> loader)
-        where TKey : notnull
-    {
-        return new TypedGroupRegistrar<TKey, TValue>(builder, name) { EntryOptions = entryOptions }
-            .Add(LoadAsync, loadsBatches: true, DatabaseLoaderDetector.UsesDatabase(original), configure);
-
-        async ValueTask<Func<TKey, LoadedObject<TValue>>> LoadAsync(
-            TKey[] keys, IServiceProvider scope, CancellationToken token)
-        {
-            Dictionary<TKey, TValue> values = await loader(keys, scope, token);
-            return key => values.TryGetValue(key, out TValue? value)
-                ? new LoadedObject<TValue>(value, entryOptions?.Invoke(key, value) ?? default)
-                : default;
-        }
     }
 }

@@ -8,7 +8,7 @@ namespace Pinyon.AspNetCore.Hosting;
 /// <remarks>The types of EF Core are matched by name, because this assembly does not reference them.</remarks>
 internal static class DatabaseLoaderDetector
 {
-    public static bool UsesDatabase(Delegate loader) => loader.GetType().GenericTypeArguments.Any(IsDatabase);
+    public static bool UsesDatabase(IEnumerable<Type> services) => services.Any(IsDatabase);
 
     /// <summary>Examines the constructors of the class that is registered for a loader service.</summary>
     public static bool UsesDatabase<

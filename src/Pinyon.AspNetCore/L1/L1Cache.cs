@@ -151,7 +151,12 @@ internal sealed class L1Cache<TKey> : L1Budget.IEvictable, IDisposable
     {
         long nodeTime = _l2.Time.Now;
         if (!token.IsValid(nodeTime, _l2.GetEntryTime(nodeTime))) return false;
-        long keyBytes = key is string text ? sizeof(char) * text.Length : 0;
+        long keyBytes = key switch
+        {
+            string text => sizeof(char) * text.Length,
+            ITuple when RuntimeHelpers.IsReferenceOrContainsReferences<TKey>() => sizeof(char) * token.Key.Length,
+            _ => 0,
+        };
         Put(key, new L1Entry<T>(token, held with { Size = held.Size + keyBytes }, expiresAt));
         return true;
     }

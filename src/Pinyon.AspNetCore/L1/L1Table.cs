@@ -41,7 +41,7 @@ internal sealed class L1Table<TKey>(OrderedLock writeLock)
         {
             ref L1Slot<TKey> slot = ref slots[i];
             sequence = Volatile.Read(ref slot.Sequence);
-            if (slot.Hash == key.Hash && key.Bytes.SequenceEqual(L1Key.GetBytes(in slot.Key))) return ref slot;
+            if (slot.Hash == key.Hash && key.Matches(in slot.Key)) return ref slot;
             if (slot.Hash == 0) return ref slot;
         }
     }

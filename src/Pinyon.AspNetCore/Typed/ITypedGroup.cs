@@ -61,6 +61,19 @@ public interface ITypedGroup<TKey, TValue>
 
     /// <inheritdoc cref="ICacheGroup.RemoveByTagAsync"/>
     ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default);
+
+    /// <summary>
+    /// Expires the entry for <paramref name="key"/>, so that the next read loads it again. Unlike a removal, this keeps
+    /// the value for <see cref="GroupOptions.StaleIfError"/>, which alone can still return it.
+    /// </summary>
+    /// <remarks>In your own implementation of this interface, the default is to remove the key.</remarks>
+    /// <returns>True if the key had an entry.</returns>
+    /// <exception cref="CacheException">The write failed or its outcome is unknown.</exception>
+    ValueTask<bool> SoftPurgeAsync(TKey key, CancellationToken cancellationToken = default) =>
+        RemoveAsync(key, cancellationToken);
+
+    /// <inheritdoc cref="ICacheGroup.ClearAsync"/>
+    ValueTask ClearAsync(CancellationToken cancellationToken = default) => Untyped.ClearAsync(cancellationToken);
 }
 
 /// <summary>An <see cref="ITypedGroup{TKey, TValue}"/> whose keys are strings.</summary>

@@ -1,20 +1,37 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
 using System.Runtime.CompilerServices;
-using Microsoft.Extensions.DependencyInjection;
 
 namespace Pinyon.AspNetCore.Typed;
 
+/// <summary>The format of a key type that is known only at run time.</summary>
+internal abstract class KeyFormat
+{
+    /// <summary>Whether L1 may compare keys instead of their texts, because equal keys have the same text.</summary>
+    public bool ComparesKeys { get; init; }
+
+    /// <summary>The default of <see cref="GroupOptions.MergeLoadsBy"/> in a group with a batch loader.</summary>
+    public Func<CacheKey, string?>? MergeLoadsBy { get; init; }
+
+    /// <summary>Returns the same format for boxed keys, as a tuple needs for its parts.</summary>
+    public abstract KeyFormat<object> Box();
+}
+
 /// <summary>Converts the keys of a typed group to the text under which they are stored, and back.</summary>
-/// <remarks>In each built-in format, two keys have the same text exactly if they have the same bits.</remarks>
-/// <param name="format">Returns the text of a key.</param>
+/// <param name="format">Returns the text of a key. Different keys have different texts.</param>
 /// <param name="parse">Returns the key of a text. It may throw.</param>
-internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> parse)
+internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> parse) : KeyFormat
     where TKey : notnull
 {
     /// <summary>Returns the format that the application has registered, or else the built-in one.</summary>
+    /// <exception cref="InvalidOperationException">The type has no format.</exception>
     public static KeyFormat<TKey> Get(IServiceProvider services, string group) =>
-        services.GetService<KeyFormat<TKey>>() ?? (KeyFormat<TKey>)CreateBuiltIn(group);
+        (KeyFormat<TKey>)new KeyFormatProvider(services, group).Get<TKey>(typeof(TKey));
+
+    public override KeyFormat<object> Box() =>
+        new(key => Format((TKey)key), text => parse(text)) { ComparesKeys = ComparesKeys };
+
+    /// <summary>Returns whether a key may use its text, which has passed <see cref="Format"/> for some key.</summary>
+    public virtual bool IsKeyOf(TKey key, string text) => true;
 
     /// <summary>Returns the text of a caller's key.</summary>
     /// <exception cref="ArgumentException">The text may be that of another key.</exception>
@@ -40,42 +57,8 @@ internal class KeyFormat<TKey>(Func<TKey, string> format, Func<string, TKey> par
     /// <summary>Returns the text of a key, which may be that of another key.</summary>
     public string GetText(TKey key) => key is null ? throw new ArgumentNullException(nameof(key)) : format(key);
 
-    /// <summary>Returns the key of a text that <see cref="Format"/> has returned.</summary>
-    protected TKey ParseFormatted(string text) => parse(text);
-
-    private static KeyFormat<T> Create<T>(string? pattern = null)
-        where T : IFormattable, IParsable<T> => new(
-        key => key.ToString(pattern, CultureInfo.InvariantCulture),
-        static text => T.Parse(text, CultureInfo.InvariantCulture));
-
-    private static object CreateBuiltIn(string group) => default(TKey) switch
-    {
-        int => Create<int>(),
-        long => Create<long>(),
-        short => Create<short>(),
-        sbyte => Create<sbyte>(),
-        uint => Create<uint>(),
-        ulong => Create<ulong>(),
-        ushort => Create<ushort>(),
-        byte => Create<byte>(),
-        Guid => Create<Guid>(),
-        DateOnly => Create<DateOnly>(pattern: "O"),
-        Enum => CreateForEnum(),
-        null when typeof(TKey) == typeof(string) => new KeyFormat<string>(static key => key, static text => text),
-        _ => throw new InvalidOperationException(
-            $"The group '{group}' cannot store keys of the type {typeof(TKey)} as text. Use a string, an integer, an "
-            + "enum, a Guid or a DateOnly, or call AddKeyFormat with a formatter and a parser. The key is the loader's "
-            + "first parameter, and a loader that takes a list of keys needs AddBatchGroup."),
-    };
-
-    private static KeyFormat<TKey> CreateForEnum()
-    {
-        var names =
-            Enum.GetNames(typeof(TKey)).Select(Parse).Distinct().ToDictionary(key => key, key => key.ToString()!);
-        return new(key => names.GetValueOrDefault(key) ?? key.ToString()!, Parse);
-
-        static TKey Parse(string text) => (TKey)Enum.Parse(typeof(TKey), text);
-    }
+    /// <summary>Returns the key of a text, which may have another spelling. Throws if the text is invalid.</summary>
+    public TKey Parse(string text) => parse(text);
 }
 
 /// <summary>An application's format. It refuses a key that its parser does not restore from the key's text.</summary>
@@ -87,14 +70,13 @@ internal sealed class CheckedKeyFormat<TKey>(Func<TKey, string> format, Func<str
     {
         string text = base.Format(key);
         return IsRestored(key, text) ? text : throw new ArgumentException(
-            $"The parser of AddKeyFormat does not restore this {typeof(TKey)} from its text, so another key may have "
-            + "the same text. Format all of the key's parts, and escape the separators in them.",
+            $"The parser does not restore this {typeof(TKey)} from its text, so another key may have the same text. "
+            + "In AddKeyFormat, format all of the key's parts, and escape the separators in them.",
             nameof(key));
     }
 
-    /// <summary>Returns whether a key may use its text, which has passed <see cref="Format"/> for some key.</summary>
-    public bool IsKeyOf(TKey key, string text) =>
-        EqualityComparer<TKey>.Default.Equals(key, ParseFormatted(text)) || IsRestored(key, text);
+    public override bool IsKeyOf(TKey key, string text) =>
+        EqualityComparer<TKey>.Default.Equals(key, Parse(text)) || IsRestored(key, text);
 
     private bool IsRestored(TKey key, string text) => TryParse(text, out TKey? parsed)
         && (EqualityComparer<TKey>.Default.Equals(key, parsed) || !HasValueEquality(parsed, text));

@@ -39,6 +39,9 @@ internal class TypedGroup<TKey, TValue>(
     public ValueTask<bool> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         group.RemoveAsync(ToCacheKey(key), cancellationToken);
 
+    public ValueTask<bool> SoftPurgeAsync(TKey key, CancellationToken cancellationToken = default) =>
+        group.SoftPurgeAsync(ToCacheKey(key), cancellationToken: cancellationToken);
+
     public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
         IReadOnlyList<TKey> keys, CancellationToken cancellationToken = default)
     {

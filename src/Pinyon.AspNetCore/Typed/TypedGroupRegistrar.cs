@@ -39,8 +39,8 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         if (default(TValue) is not null)
         {
             throw new NotSupportedException(
-                $"The group '{_name}' returns null for a missing value, so its loader must return a nullable type: "
-                + $"{typeof(TValue).Name}? instead of {typeof(TValue).Name}.");
+                $"The group '{_name}' returns null for a missing value, so its values need a nullable type. Write "
+                + $"{typeof(TValue).Name}? as the last type argument, as in AddGroup<TKey, {typeof(TValue).Name}?>.");
         }
 
         Services.AddMetrics().TryAddSingleton<ValueCodecProvider>();
@@ -51,12 +51,29 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
         string[] keys = AddName();
         AddInterface<ITypedGroup<TKey, TValue>>(keys);
         if (typeof(TKey) == typeof(string)) AddInterface<ITypedGroup<TValue>>(keys);
+
+        // A key type without a format fails at startup, even if nobody has injected the group yet.
+        _builder.Options.Configure<IServiceProvider>((_, services) => GetKeyFormat(services));
         return _builder.AddGroup(_name, configure);
+    }
+
+    /// <summary>Registers the group with a delegate as its loader.</summary>
+    public PinyonBuilder Add(Delegate loader, bool loadsBatches, Action<GroupOptions>? configure)
+    {
+        var function = new LoaderDelegate(loader);
+        var binder = new LoaderBinder<TKey, TValue>(_name, function, EntryOptions);
+        ObjectLoader<TKey, TValue> load = loadsBatches ? binder.BindBatch() : binder.BindSingle();
+        bool usesDatabase = DatabaseLoaderDetector.UsesDatabase(function.Services.Select(static each => each.Type));
+        return Add(load, function.Services, loadsBatches, usesDatabase, configure);
     }
 
     /// <summary>Registers the group with a loader, which replaces an earlier loader of the same types.</summary>
     public PinyonBuilder Add(
-        ObjectLoader<TKey, TValue> load, bool loadsBatches, bool usesDatabase, Action<GroupOptions>? configure)
+        ObjectLoader<TKey, TValue> load,
+        IEnumerable<LoaderService> neededServices,
+        bool loadsBatches,
+        bool usesDatabase,
+        Action<GroupOptions>? configure)
     {
         // The other loader's "not found" would hide the values of this one.
         if (Services.Any(IsLoaderOfOtherTypes))
@@ -66,14 +83,22 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
                 + $"caches {typeof(TValue)} under keys of {typeof(TKey)} another name.");
         }
 
+        // Only the last loader of a group is created, so the services of a replaced one may be missing.
         Services.AddKeyedSingleton(_serviceKey, (services, _) =>
-            new TypedLoader<TKey, TValue>(services, GetKeyFormat(services), load) { EntryOptions = EntryOptions });
+        {
+            foreach (LoaderService needed in neededServices) needed.Validate(services, _name);
+            return new TypedLoader<TKey, TValue>(services, GetKeyFormat(services), load)
+            {
+                EntryOptions = EntryOptions,
+            };
+        });
         _builder.Options.Configure<IServiceProvider>((options, services) =>
         {
             var loader = services.GetRequiredKeyedService<TypedLoader<TKey, TValue>>(_serviceKey);
             GroupOptions group = options.GetOrAddGroup(_name);
             group.Loader = loadsBatches ? null : loader.LoadAsync;
             group.BatchLoader = loadsBatches ? loader.LoadManyAsync : null;
+            group.MergeLoadsBy = loadsBatches ? GetKeyFormat(services).MergeLoadsBy : null;
             group.LoadsFromDatabase = usesDatabase;
         });
         return Add(configure);

@@ -41,7 +41,7 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
         // An audit samples the hits that reach the group.
         if (_l2.Auditor is not null) budget = new L1Budget(maxBytes: 0);
-        if (keyFormat is CheckedKeyFormat<TKey>) _byText = new(group.Api, budget) { ReportsShortage = true };
+        if (!keyFormat.ComparesKeys) _byText = new(group.Api, budget) { ReportsShortage = true };
         else _byKey = new(group.Api, budget) { ReportsShortage = true };
     }
 
@@ -126,9 +126,8 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
 
     private L1Entry? ReadL1ByText(TKey key, out TValue? value)
     {
-        var format = (CheckedKeyFormat<TKey>)_keyFormat;
-        string text = format.GetText(key);
-        return _byText!.Read(text, out value) is { } entry && format.IsKeyOf(key, text) ? entry : null;
+        string text = _keyFormat.GetText(key);
+        return _byText!.Read(text, out value) is { } entry && _keyFormat.IsKeyOf(key, text) ? entry : null;
     }
 
     private bool TryReadL1(TKey key, LoadedValueRead? nested, out TValue? value)

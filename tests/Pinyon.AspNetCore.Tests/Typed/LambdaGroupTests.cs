@@ -61,7 +61,7 @@ public sealed class LambdaGroupTests
         Check(new DateOnly(2026, 2, 3), "2026-02-03", other: "02/03/2026");
         Check(DayOfWeek.Monday, "Monday", other: "1");
         Check(new Version(1, 2), "1.2", other: "1.02");
-        Should.Throw<InvalidOperationException>(() => KeyFormat<double>.Get(provider, "rates"))
+        Should.Throw<InvalidOperationException>(() => KeyFormat<Uri>.Get(provider, "rates"))
             .Message.ShouldMatch("'rates'.*AddKeyFormat.*first parameter.*AddBatchGroup");
 
         void Check<TKey>(TKey key, string text, string other)

@@ -11,6 +11,7 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
     : IClassFixture<ReleasePackagesTests.ReleaseApplication>
 {
     private const string Program = """
+        using System.Text.Json.Serialization;
         using Microsoft.Extensions.Caching.Hybrid;
         using Pinyon;
 
@@ -20,16 +21,37 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
         string value = await member.Services.GetRequiredService<HybridCache>()
             .GetOrCreateAsync("pine", _ => ValueTask.FromResult("missing"));
         Console.WriteLine($"The value is {value}.");
+        Console.WriteLine("The loaders return {0}, {1} and {2}.",
+            await member.Services.GetRequiredService<ITypedGroup<(string, int, DayOfWeek), string>>()
+                .GetAsync(("a:b", 42, DayOfWeek.Monday)),
+            await member.Services.GetRequiredService<ITypedGroup<Guid, string>>().GetAsync(Guid.Empty),
+            await member.Services.GetRequiredService<ITypedGroup<int, int?>>().GetAsync(21));
         if (args.Length > 1) Console.Write(File.ReadAllText(args[1]));
 
         static async Task<IHost> StartAsync(params string[] settings)
         {
             HostApplicationBuilder builder = Host.CreateApplicationBuilder(settings);
-            builder.AddPinyon().AddHybridCache();
+            builder.Services.AddKeyedSingleton("cone", "scale");
+            builder.AddPinyon().AddHybridCache().AddJsonContext(Numbers.Default)
+                .AddGroup<(string, int, DayOfWeek), string>(
+                    "orders",
+                    ((string Tenant, int Id, DayOfWeek Day) key, [FromKeyedServices("cone")] string part) =>
+                        $"{key.Tenant}/{key.Id}/{key.Day}/{part}")
+                .AddGroup("names", (Guid id, IHostEnvironment _, CancellationToken _) => Task.FromResult("needle"))
+                .AddBatchGroup<int, int?>("doubles", DoubleAsync);
             IHost host = builder.Build();
             await host.StartAsync();
             return host;
         }
+
+        static async ValueTask<Dictionary<int, int>> DoubleAsync(List<int> numbers)
+        {
+            await Task.Yield();
+            return numbers.ToDictionary(number => number, number => 2 * number);
+        }
+
+        [JsonSerializable(typeof(int?))]
+        internal sealed partial class Numbers : JsonSerializerContext;
         """;
 
     [Fact]
@@ -121,6 +143,7 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
             ../published/Shop 127.0.0.1:{Ports.Next()} {fileToPrint}
             """);
         output.ShouldContain("The value is nut.");
+        output.ShouldContain("The loaders return a:b/42/Monday/scale, needle and 42.");
         return output;
     }
 
