@@ -40,6 +40,8 @@
       href: dotnet/groups.md
     - name: Configure a group
       href: dotnet/group-options.md
+    - name: Bytes, counters and loader classes
+      href: dotnet/bytes.md
     - name: HybridCache
       href: dotnet/hybridcache.md
     - name: Serialize cached types

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.AspNetCore.Http;
 using static Pinyon.EntityFrameworkCore.Tests.Billing;
 
@@ -67,8 +66,6 @@ public sealed class TenantTests
     public async Task The_recipe_of_the_guide_hides_the_invoice_of_another_tenant()
     {
         await using Billing billing = await StartAsync(pinyon => pinyon
-            .AddKeyFormat<(int Tenant, int Id)>(
-                key => $"{key.Tenant}:{key.Id}", text => (ParsePart(text, 0), ParsePart(text, 1)))
             .AddGroup(
                 "invoices",
                 async ((int Tenant, int Id) key, IDbContextFactory<AmbientContext> contexts, CancellationToken token) =>
@@ -82,8 +79,6 @@ public sealed class TenantTests
 
         (await invoices.GetAsync((1, 1))).ShouldNotBeNull().Tenant.ShouldBe(1);
         (await invoices.GetAsync((2, 1))).ShouldBeNull();
-
-        static int ParsePart(string text, int index) => int.Parse(text.Split(':')[index], CultureInfo.InvariantCulture);
     }
 
     [Theory]

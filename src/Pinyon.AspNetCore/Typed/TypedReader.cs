@@ -23,8 +23,8 @@ internal sealed class TypedReader<TKey, TValue> : IDisposable
     private readonly CacheGroup _group;
     private readonly L2Cache _l2;
 
-    // The group has one of these caches. An application's format needs the text, because equal keys can have different
-    // texts, as two offsets of one instant do.
+    // The group has one of these caches. Some formats need the text, because equal keys can have different texts, as
+    // two offsets of one instant do.
     private readonly L1Cache<TKey>? _byKey;
     private readonly L1Cache<string>? _byText;
 

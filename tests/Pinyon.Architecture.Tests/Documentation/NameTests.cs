@@ -14,7 +14,7 @@ public sealed partial class NameTests
         "IBufferWriter", "IHostEnvironment.ApplicationName", "IMemoryCache", "IChangeToken", "ImmutableArray",
         "JsonElement", "OperationCanceledException", "NotSupportedException", "DateTime", "Lazy",
         "ReferenceEqualityComparer", "ReadOnlyCollection", "CacheView", "IEnumerable",
-        "AllowAnonymous", "RequireAuthorization",
+        "AllowAnonymous", "RequireAuthorization", "IParsable", "IFormattable",
 
         // NodaTime
         "LocalDate",

@@ -35,6 +35,17 @@ public sealed class PurgeTests
         (await groups[1].GetManyAsync(Ids)).ShouldAllBe(each => each.Error != null);
     });
 
+    [Fact]
+    public void An_implementation_without_the_two_methods_removes_and_clears() => Run(async groups =>
+    {
+        ITypedGroup<int, string> decorated = new Decorator(groups[0]);
+
+        (await decorated.SoftPurgeAsync(1)).ShouldBeTrue();
+        (await groups[1].GetIfPresentAsync(1), await groups[1].GetIfPresentAsync(2)).ShouldBe((null, "old"));
+        await decorated.ClearAsync();
+        (await groups[1].GetIfPresentAsync(2)).ShouldBeNull();
+    });
+
     private static async Task ExpectAsync(ITypedGroup<int, string> group, string value)
     {
         foreach (int id in Ids) (await group.GetAsync(id)).ShouldBe(value);
@@ -57,4 +68,39 @@ public sealed class PurgeTests
 
             await test([.. cluster.Nodes.Select(node => node.Get<ITypedGroup<int, string>>())]);
         });
+
+    /// <summary>An application's implementation of the interface of release 0.3.0.</summary>
+    private sealed class Decorator(ITypedGroup<int, string> inner) : ITypedGroup<int, string>
+    {
+        public ICacheGroup Untyped => inner.Untyped;
+
+        public ValueTask<string?> GetAsync(int key, CancellationToken cancellationToken) =>
+            inner.GetAsync(key, cancellationToken);
+
+        public ValueTask<string?> GetIfPresentAsync(int key, CancellationToken cancellationToken) =>
+            inner.GetIfPresentAsync(key, cancellationToken);
+
+        public ValueTask<IReadOnlyList<TypedGetResult<int, string>>> GetManyAsync(
+            IReadOnlyList<int> keys, CancellationToken cancellationToken) =>
+            inner.GetManyAsync(keys, cancellationToken);
+
+        public ValueTask SetAsync(
+            int key, string value, TypedEntryOptions options, CancellationToken cancellationToken) =>
+            inner.SetAsync(key, value, options, cancellationToken);
+
+        public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
+            IEnumerable<KeyValuePair<int, string>> values,
+            TypedEntryOptions options,
+            CancellationToken cancellationToken) => inner.SetManyAsync(values, options, cancellationToken);
+
+        public ValueTask<bool> RemoveAsync(int key, CancellationToken cancellationToken) =>
+            inner.RemoveAsync(key, cancellationToken);
+
+        public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
+            IReadOnlyList<int> keys, CancellationToken cancellationToken) =>
+            inner.RemoveManyAsync(keys, cancellationToken);
+
+        public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken) =>
+            inner.RemoveByTagAsync(tag, cancellationToken);
+    }
 }
