@@ -10,8 +10,8 @@ namespace Pinyon.AspNetCore.Typed;
 internal readonly struct TypedL1<TKey> : IDisposable
     where TKey : notnull
 {
-    // The group has one of these caches. An application's format needs the text, because equal keys can have different
-    // texts, as two offsets of one instant do.
+    // The group has one of these caches. Some formats need the text, because equal keys can have different texts, as
+    // two offsets of one instant do.
     private readonly L1Cache<TKey>? _byKey;
     private readonly L1Cache<string>? _byText;
 
@@ -20,7 +20,7 @@ internal readonly struct TypedL1<TKey> : IDisposable
     public TypedL1(GroupApi group, KeyFormat<TKey> keyFormat, L1Budget budget)
     {
         _keyFormat = keyFormat;
-        if (keyFormat is CheckedKeyFormat<TKey>) _byText = new(group, budget) { ReportsShortage = true };
+        if (!keyFormat.ComparesKeys) _byText = new(group, budget) { ReportsShortage = true };
         else _byKey = new(group, budget) { ReportsShortage = true };
     }
 
@@ -58,8 +58,7 @@ internal readonly struct TypedL1<TKey> : IDisposable
 
     private L1Entry? ReadByText<TValue>(TKey key, out TValue? value)
     {
-        var format = (CheckedKeyFormat<TKey>)_keyFormat;
-        string text = format.GetText(key);
-        return _byText!.Read(text, out value) is { } entry && format.IsKeyOf(key, text) ? entry : null;
+        string text = _keyFormat.GetText(key);
+        return _byText!.Read(text, out value) is { } entry && _keyFormat.IsKeyOf(key, text) ? entry : null;
     }
 }

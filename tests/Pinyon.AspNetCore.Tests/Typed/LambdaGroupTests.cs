@@ -61,7 +61,7 @@ public sealed class LambdaGroupTests
         Check(new DateOnly(2026, 2, 3), "2026-02-03", other: "02/03/2026");
         Check(DayOfWeek.Monday, "Monday", other: "1");
         Check(new Version(1, 2), "1.2", other: "1.02");
-        Should.Throw<InvalidOperationException>(() => KeyFormat<double>.Get(provider, "rates"))
+        Should.Throw<InvalidOperationException>(() => KeyFormat<Uri>.Get(provider, "rates"))
             .Message.ShouldMatch("'rates'.*AddKeyFormat.*first parameter.*AddBatchGroup");
 
         void Check<TKey>(TKey key, string text, string other)
@@ -116,7 +116,7 @@ public sealed class LambdaGroupTests
         async cluster => (await Trees(cluster.Nodes[0]).GetAsync(1)).ShouldBe(new Tree(-1)));
 
     [Fact]
-    public void A_value_with_a_cycle_fails_with_its_fix() => VirtualCluster.Run(
+    public void A_value_with_a_cycle_is_returned_with_it() => VirtualCluster.Run(
         nodes: 1,
         pinyon => pinyon.AddGroup("branches", (int _, CancellationToken _) =>
         {
@@ -126,9 +126,9 @@ public sealed class LambdaGroupTests
         }),
         async cluster =>
         {
-            Task read = cluster.Nodes[0].Get<ITypedGroup<int, Branch>>().GetAsync(1).AsTask();
+            Branch? trunk = await cluster.Nodes[0].Get<ITypedGroup<int, Branch>>().GetAsync(1);
 
-            (await Assert.ThrowsAsync<CacheException>(() => read)).Message.ShouldContain("[JsonIgnore]");
+            trunk.ShouldNotBeNull().Children.Single().Parent.ShouldBeSameAs(trunk);
         });
 
     [Fact]
