@@ -55,7 +55,10 @@ public enum HybridCacheEventKind
     /// <summary>A key was cached as one type and requested as another. The read is treated as a miss.</summary>
     TypeMismatch,
 
-    /// <summary>The serializer threw, or its copy differs from the value. The value is not cached.</summary>
+    /// <summary>
+    /// The serializer threw, or its copy differs from the value. The value is not stored in the cluster, but this
+    /// instance keeps a factory's value if it can copy its fields.
+    /// </summary>
     SerializationFailed,
 
     /// <summary>A serialized value exceeds the size limit, and is not cached.</summary>

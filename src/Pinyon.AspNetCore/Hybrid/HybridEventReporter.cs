@@ -104,7 +104,8 @@ internal sealed class HybridEventReporter
         bool isLogged = _logLevels[(int)HybridCacheEventKind.SerializationFailed] is not LogLevel.None;
         if (isLogged && _localTypes.TryAdd(type, true))
         {
-            HybridCacheLog.LocalObject(_logger, type, Sanitize(key), SafeText.Escape(cause.Message));
+            string safeKey = Sanitize(key);
+            HybridCacheLog.LocalObject(_logger, type, safeKey, cause.Message);
         }
 
         Report(HybridCacheEventKind.SerializationFailed, key, tags, cause);
@@ -122,13 +123,14 @@ internal sealed class HybridEventReporter
         LogLevel level = _logLevels[(int)HybridCacheEventKind.SerializationFailed];
         if (level is not LogLevel.None && _failedTypes.TryAdd(type, true))
         {
+            string safeKey = Sanitize(key);
             bool isLoss = cause is LossyValueException;
             string reason = isLoss
                 ? cause.Message
                 : $"The serializer cannot write this {type}. If the exception names a cycle, put [JsonIgnore] on the "
                     + "reference to the parent. Otherwise change the type, or register another serializer.";
             if (obstacle is not null) reason = $"{reason} This instance cannot keep the value either. {obstacle}";
-            HybridCacheLog.SerializationFailed(_logger, level, Sanitize(key), reason, isLoss ? null : cause);
+            HybridCacheLog.SerializationFailed(_logger, level, safeKey, reason, isLoss ? null : cause);
         }
 
         Report(HybridCacheEventKind.SerializationFailed, key, tags, cause);

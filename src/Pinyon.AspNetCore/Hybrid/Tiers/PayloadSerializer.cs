@@ -281,7 +281,7 @@ internal sealed class PayloadSerializer(
 }
 
 /// <summary>The forms in which the tiers store a value.</summary>
-/// <param name="Entry">The L1 entry, or null if the value has no equal copy.</param>
+/// <param name="Entry">The L1 entry, or null if the value can be neither copied nor shared.</param>
 /// <param name="Item">The item to store in the cluster, or null if the value must not be cached.</param>
 /// <param name="Value">The original, or a copy if serialization has consumed a lazy sequence of the original.</param>
 internal readonly record struct SerializedValue<T>(HybridEntry<T>? Entry, CacheValue? Item, T Value)

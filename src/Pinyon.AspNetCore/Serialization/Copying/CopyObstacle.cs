@@ -15,6 +15,9 @@ internal sealed record CopyObstacle(string Noun, string Fix = "leave that member
 
     public static CopyObstacle HashTable { get; } = new("a hash table with mutable keys", "use Dictionary or HashSet");
 
+    public static CopyObstacle RecordCycle { get; } =
+        new("a hash table beside a cycle of records", "use classes, or give the records their own GetHashCode");
+
     /// <summary>Returns the obstacle that every object of a type is, or null.</summary>
     public static CopyObstacle? Of(Type type)
     {

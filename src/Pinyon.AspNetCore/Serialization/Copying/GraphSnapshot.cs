@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 
 namespace Pinyon.AspNetCore.Serialization.Copying;
 
@@ -44,5 +45,6 @@ internal sealed class GraphSnapshot(
     /// <param name="Owner">The index of the object that has the reference.</param>
     /// <param name="Offset">The result of <see cref="GetOffset"/> for the reference.</param>
     /// <param name="Target">The index of the object to which it refers.</param>
+    [StructLayout(LayoutKind.Auto)]
     public readonly record struct Link(int Owner, int Offset, int Target);
 }

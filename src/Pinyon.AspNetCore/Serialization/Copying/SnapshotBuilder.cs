@@ -78,6 +78,11 @@ internal sealed class SnapshotBuilder(long maxBytes)
             Node node = _nodes[_current];
             if (node.Layout.Hashed is not { } hashed || !HashedCollection.HasKey(node.Original, IsCopied)) continue;
             if (hashed.Rehash is null) throw Refuse(CopyObstacle.HashTable, node.Copy.GetType(), slot: null);
+            if (collections.Count == 0 && FindRecordCycle() is { } record)
+            {
+                throw Refuse(CopyObstacle.RecordCycle, record, slot: null);
+            }
+
             collections.Add((_current, hashed.Rehash));
         }
 
@@ -118,6 +123,26 @@ internal sealed class SnapshotBuilder(long maxBytes)
     private bool IsCopied(object key) => _indexes.TryGetValue(key, out int index)
         ? index != Shared
         : !_checker.IsImmutable(key, isUnboxedStruct: key is ValueType);
+
+    // The hash code of a record in a cycle of records overflows the stack, which would end the process. This is Kahn's
+    // algorithm: it removes the records to which no other refers, until only cycles and their descendants remain.
+    private Type? FindRecordCycle()
+    {
+        ILookup<int, int> targets = _links
+            .Where(link => _nodes[link.Owner].Layout.HashesFields && _nodes[link.Target].Layout.HashesFields)
+            .ToLookup(link => link.Owner, link => link.Target);
+        Dictionary<int, int> referrers = new(targets.SelectMany(each => each).CountBy(index => index));
+        Stack<int> removable = new(targets.Select(each => each.Key).Except(referrers.Keys));
+        while (removable.TryPop(out int index))
+        {
+            foreach (int target in targets[index])
+            {
+                if (--referrers[target] == 0) removable.Push(target);
+            }
+        }
+
+        return referrers.Where(each => each.Value > 0).Select(each => _nodes[each.Key].Copy.GetType()).FirstOrDefault();
+    }
 
     private int Share(object value)
     {

@@ -20,6 +20,7 @@ internal sealed class SnapshotLayout
     private Action<object, nint, SnapshotBuilder>? _visit;
 
     [RequiresDynamicCode("Instantiates generic methods.")]
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A method that is trimmed never runs.")]
     private SnapshotLayout(Type type)
     {
         _type = type;
@@ -30,6 +31,7 @@ internal sealed class SnapshotLayout
         OpaqueSlot = Array.Find(Slots, slot => slot.IsOpaque);
         Obstacle = CopyObstacle.Of(type);
         Hashed = HashedCollection.Of(type);
+        HashesFields = type.GetMethod(nameof(GetHashCode), [])?.IsDefined(typeof(CompilerGeneratedAttribute)) is true;
         HidesData = !type.IsValueType && !type.IsAssignableTo(typeof(IEnumerable))
             && !ReferenceClassifier.HoldsData(type);
     }
@@ -45,6 +47,9 @@ internal sealed class SnapshotLayout
 
     /// <summary>The type's hash table if its keys can be copied objects, or else null.</summary>
     public HashedCollection? Hashed { get; }
+
+    /// <summary>Whether the type is a record whose hash code combines those of its fields.</summary>
+    public bool HashesFields { get; }
 
     /// <summary>Whether the type has no public data, so that it counts as a service behind an interface.</summary>
     public bool HidesData { get; }
