@@ -37,16 +37,17 @@ public sealed class IgnoredListTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_included_list_reaches_every_caller_and_the_warning_names_its_remedy()
+    public async Task An_included_list_reaches_every_caller_and_the_log_names_its_remedy()
     {
         for (int i = 0; i < 2; i++)
         {
             (await ReadAsync(db => db.Topics.Include(topic => topic.Posts).Single())).Posts.ShouldHaveSingleItem();
         }
 
-        string warning = _log.Where(line => line.Contains("Topic.Posts")).ShouldHaveSingleItem();
-        warning.ShouldContain("[JsonIgnore]");
-        warning.ShouldNotMatch("JsonInclude|JsonConverter|JsonDerivedType|JsonUnion|comparer");
+        _loads.ShouldBe(1);
+        string message = _log.Where(line => line.Contains("Topic.Posts")).ShouldHaveSingleItem();
+        message.ShouldContain("[JsonIgnore]");
+        message.ShouldNotMatch("JsonInclude|JsonConverter|JsonDerivedType|JsonUnion|comparer");
     }
 
     [Fact]

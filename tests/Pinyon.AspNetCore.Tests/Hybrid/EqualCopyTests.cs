@@ -122,7 +122,9 @@ public sealed partial class EqualCopyTests
             async trio =>
             {
                 (await Case(new Customer { Home = { Street = "Elm" } })(trio)).ShouldBeFalse();
+                await trio.A.RemoveAsync(Key);
                 (await Case(new Customer { CountryCode = "no", Country = new("no") })(trio)).ShouldBeFalse();
+                await trio.A.RemoveAsync(Key);
                 (await Case(Customer.CreateOwnReferrer())(trio)).ShouldBeTrue();
             },
             more: pinyon => _ = isGenerated
@@ -173,23 +175,24 @@ public sealed partial class EqualCopyTests
     public void Callers_that_wait_for_a_mutable_value_without_a_copy_run_their_own_factories(bool isBatch) =>
         Trio.Run(async trio =>
         {
-            Ignored<int>[] values = await Task.WhenAll(Enumerable.Range(1, 9).Select(GetAsync));
+            Ignored<Uncopyable>[] values = await Task.WhenAll(Enumerable.Range(1, 9).Select(GetAsync));
 
-            values.Select(each => each.Value).ShouldBe(Enumerable.Range(1, 9));
+            values.Select(each => each.Value!.Caller).ShouldBe(Enumerable.Range(1, 9));
 
-            async Task<Ignored<int>> GetAsync(int caller)
+            async Task<Ignored<Uncopyable>> GetAsync(int caller)
             {
                 PinyonHybridCache cache = trio.All[caller % 3];
                 if (!isBatch) return await cache.GetOrCreateAsync(Key, _ => LoadAsync(caller));
-                IReadOnlyDictionary<string, Ignored<int>> batch = await cache.GetOrCreateAsync<Ignored<int>>(
-                    [Key], async (_, _) => new Dictionary<string, Ignored<int>> { [Key] = await LoadAsync(caller) });
+                var batch = await cache.GetOrCreateAsync<Ignored<Uncopyable>>(
+                    [Key],
+                    async (_, _) => new Dictionary<string, Ignored<Uncopyable>> { [Key] = await LoadAsync(caller) });
                 return batch[Key];
             }
 
-            async ValueTask<Ignored<int>> LoadAsync(int caller)
+            async ValueTask<Ignored<Uncopyable>> LoadAsync(int caller)
             {
                 await trio.PassAsync(0.5);
-                return new() { Value = caller };
+                return new() { Value = new(caller, () => { }) };
             }
         });
 
@@ -223,6 +226,8 @@ public sealed partial class EqualCopyTests
     };
 
     internal interface IPlace;
+
+    internal sealed record Uncopyable(int Caller, Action Callback);
 
     internal sealed record Address(string Street) : IPlace
     {

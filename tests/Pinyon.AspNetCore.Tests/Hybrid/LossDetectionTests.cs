@@ -93,13 +93,19 @@ public sealed class LossDetectionTests
     });
 
     [Theory]
-    [InlineData("set", HybridCacheEntryFlags.None)]
-    [InlineData("refresh", HybridCacheEntryFlags.None)]
-    [InlineData("expired", HybridCacheEntryFlags.None)]
-    [InlineData("batch", HybridCacheEntryFlags.None)]
-    [InlineData("expired", HybridCacheEntryFlags.DisableDistributedCacheRead)]
-    [InlineData("refresh", HybridCacheEntryFlags.DisableDistributedCache)]
-    public void A_lossy_value_removes_the_lossless_value_before_it(string how, HybridCacheEntryFlags flags) =>
+    [InlineData("set", HybridCacheEntryFlags.None, false)]
+    [InlineData("refresh", HybridCacheEntryFlags.None, false)]
+    [InlineData("refresh", HybridCacheEntryFlags.None, true)]
+    [InlineData("expired", HybridCacheEntryFlags.None, false)]
+    [InlineData("expired", HybridCacheEntryFlags.None, true)]
+    [InlineData("batch", HybridCacheEntryFlags.None, false)]
+    [InlineData("batch", HybridCacheEntryFlags.None, true)]
+    [InlineData("expired", HybridCacheEntryFlags.DisableDistributedCacheRead, false)]
+    [InlineData("expired", HybridCacheEntryFlags.DisableDistributedCacheRead, true)]
+    [InlineData("refresh", HybridCacheEntryFlags.DisableDistributedCache, false)]
+    [InlineData("refresh", HybridCacheEntryFlags.DisableDistributedCache, true)]
+    public void A_lossy_value_removes_the_lossless_value_before_it(
+        string how, HybridCacheEntryFlags flags, bool isKept) =>
         Trio.Run(async trio =>
         {
             var options = new PinyonEntryOptions
@@ -114,7 +120,7 @@ public sealed class LossDetectionTests
             await trio.PassAsync(how is "refresh" ? 2 : 11);
             (await trio.A.TryGetAsync<Page>(Key, evenIfStale)).Found.ShouldBeTrue();
 
-            var page = new Page { Total = 5 };
+            var page = new Page { Total = 5, Callback = isKept ? null : () => { } };
             if (how is "set") await Assert.ThrowsAsync<NotSupportedException>(SetAsync);
             else if (how is "refresh") (await LoadAsync()).ShouldHaveSingleItem();
             else (await LoadAsync()).ShouldBeSameAs(page);
@@ -122,7 +128,9 @@ public sealed class LossDetectionTests
 
             foreach (PinyonHybridCache cache in trio.All)
             {
-                (await cache.TryGetAsync<Page>(Key, evenIfStale)).Found.ShouldBeFalse();
+                (bool isFound, Page? hit) = await cache.TryGetAsync<Page>(Key, evenIfStale);
+                isFound.ShouldBe(isKept && cache == trio.A);
+                if (isFound) (hit!.Total, hit.Count).ShouldBe((5, 0));
             }
 
             async Task SetAsync() => await trio.A.SetAsync(Key, page, options);
@@ -149,12 +157,11 @@ public sealed class LossDetectionTests
             },
             more: pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log));
 
-        string[] warnings =
-            [.. log.Collector.Lines.Where(line => line.StartsWith("Warning: HybridCache", StringComparison.Ordinal))];
-        warnings.Length.ShouldBe(2);
-        warnings[0].ShouldContain("Page.Total");
-        warnings[1].ShouldContain("LocalDate.Year");
-        warnings.ShouldAllBe(line => line.Contains("PinyonEntryOptions.IsLocalOnly = true"));
+        string[] lines = [.. log.Collector.Lines.Where(line => line.Contains(": HybridCache "))];
+        lines.Length.ShouldBe(2);
+        lines[0].ShouldContain("Page.Total");
+        lines[1].ShouldContain("LocalDate.Year");
+        lines[1].ShouldContain("Give it a public setter");
     }
 
     // Returns a test that loads the value on one instance, and returns whether another instance finds it.
@@ -172,6 +179,8 @@ public sealed class LossDetectionTests
     internal sealed class Page : List<int>
     {
         public int Total { get; set; }
+
+        internal Action? Callback { get; init; }
     }
 
     internal class Post

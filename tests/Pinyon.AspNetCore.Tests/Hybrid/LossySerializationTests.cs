@@ -14,9 +14,9 @@ public sealed partial class LossySerializationTests
     public void A_value_that_JSON_would_corrupt_is_returned_intact_and_not_distributed(bool isGenerated) => Trio.Run(
         async trio =>
         {
-            await ShouldReturnFiveAsync(trio, Account.Of(5), account => account.Balance, isLocal: true);
-            await ShouldReturnFiveAsync(trio, new Amount(5), amount => amount.Cents, isLocal: true);
-            await ShouldReturnFiveAsync<Amount?>(trio, new Amount(5), amount => amount!.Value.Cents, isLocal: true);
+            await ShouldReturnFiveAsync(trio, Account.Of(5), account => account.Balance);
+            await ShouldReturnFiveAsync(trio, new Amount(5), amount => amount.Cents);
+            await ShouldReturnFiveAsync<Amount?>(trio, new Amount(5), amount => amount!.Value.Cents);
             await ShouldReturnFiveAsync(trio, new Basket { Items = { 5 } }, basket => basket.Items.Sum());
             await ShouldReturnFiveAsync(trio, new Order().Add(5), order => order.Lines.Sum());
             await ShouldReturnFiveAsync(trio, new Meter().Add(5), meter => meter.Reading);
@@ -60,7 +60,7 @@ public sealed partial class LossySerializationTests
     }
 
     [Fact]
-    public void The_log_names_a_key_for_each_type_that_is_not_cached()
+    public void The_log_names_a_key_for_each_type_that_is_not_distributed()
     {
         using var log = new FakeLoggerProvider();
         Trio.Run(
@@ -77,23 +77,20 @@ public sealed partial class LossySerializationTests
 
         foreach (string key in (string[])["'nan'", "'grid'", "'basket'"])
         {
-            log.Collector.Lines.Count(line => line.Contains("did not store a value") && line.Contains(key)).ShouldBe(1);
+            log.Collector.Lines.Count(line => line.Contains("keeps values of") && line.Contains(key)).ShouldBe(1);
         }
     }
 
-    private static async Task ShouldReturnFiveAsync<T>(
-        Trio trio, T value, Func<T, int> read, bool isCached = false, bool isLocal = false)
+    private static async Task ShouldReturnFiveAsync<T>(Trio trio, T value, Func<T, int> read, bool isCached = false)
     {
         string key = $"{typeof(T)}";
         T[] results = await Task.WhenAll(trio.All.Concat(trio.All)
             .Select(cache => cache.GetOrCreateAsync(key, _ => ValueTask.FromResult(value)).AsTask()));
         results.Select(read).ShouldAllBe(number => number == 5, key);
-        if (!isCached && !isLocal) (await trio.A.TryGetAsync<T>(key)).Found.ShouldBeFalse(key);
-        if (isLocal)
-        {
-            await trio.A.GetOrCreateAsync(key, _ => ValueTask.FromResult(value));
-            (await trio.A.TryGetAsync<T>(key)).Found.ShouldBeTrue(key);
-        }
+        await trio.A.GetOrCreateAsync(key, _ => ValueTask.FromResult(value));
+        (bool isFound, T? hit) = await trio.A.TryGetAsync<T>(key);
+        isFound.ShouldBeTrue(key);
+        read(hit!).ShouldBe(5, key);
 
         if (isCached) await trio.A.SetAsync(key, value);
         else await Assert.ThrowsAsync<NotSupportedException>(() => trio.A.SetAsync(key, value).AsTask());

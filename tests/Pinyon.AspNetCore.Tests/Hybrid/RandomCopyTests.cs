@@ -24,7 +24,7 @@ public sealed class RandomCopyTests
             foreach (PinyonHybridCache cache in trio.All)
             {
                 (bool found, Node? hit) = await cache.TryGetAsync<Node>($"{seed}");
-                found.ShouldBe(copy.Describe() == expected, $"seed {seed}: {expected}");
+                found.ShouldBe(cache == trio.A || copy.Describe() == expected, $"seed {seed}: {expected}");
                 if (found) hit!.Describe().ShouldBe(expected, $"seed {seed}");
                 if (found && cache == trio.B) hits++;
             }
