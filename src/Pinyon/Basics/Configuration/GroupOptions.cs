@@ -79,7 +79,8 @@ public sealed class GroupOptions
 
     /// <summary>
     /// Whether the loader's queries are ignored. The default is false: with <c>AddEntityFrameworkCore</c>, a commit
-    /// removes the values that were loaded from its rows, and those values live for at most <c>MaxStaleness</c>.
+    /// removes the values that were loaded from its rows, and those values outlive <c>MaxStaleness</c> only while
+    /// PostgreSQL's accounting confirms them.
     /// </summary>
     public bool IgnoreDependencies { get; set; }
 
