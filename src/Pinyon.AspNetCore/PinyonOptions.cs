@@ -28,14 +28,15 @@ public sealed class PinyonOptions
 {
     private const int DefaultPeerPort = 7946;
 
-    private static readonly PinyonNodeOptions NodeDefaults = new() { Name = "" };
-
     /// <summary>The environment variables that AWS Lambda, Azure Functions and Cloud Run set.</summary>
     private static readonly string[] ServerlessVariables =
         ["AWS_LAMBDA_FUNCTION_NAME", "FUNCTIONS_WORKER_RUNTIME", "K_SERVICE"];
 
+    /// <summary>Holds the options that the core library reads, and supplies their defaults and their ranges.</summary>
+    private readonly PinyonNodeOptions _node = new() { Name = Environment.MachineName };
+
     /// <summary>The name of this node, unique in the cluster. The default is the machine's host name.</summary>
-    public string Name { get; set; } = Environment.MachineName;
+    public string Name { get => _node.Name; set => _node.Name = value; }
 
     /// <summary>
     /// The peer addresses of servers, as <c>HOST:PORT</c> separated by commas. If set, this application is a client of
@@ -73,7 +74,7 @@ public sealed class PinyonOptions
     /// With null, the objects and distributed cache entries of another application without a prefix are misses, and a
     /// warning is logged if an application with another name declares the same group.
     /// </remarks>
-    public string? GroupPrefix { get; set; }
+    public string? GroupPrefix { get => _node.GroupPrefix; set => _node.GroupPrefix = value; }
 
     /// <summary>
     /// A static list of all members, including this node. Every member must have the same list. The default is empty.
@@ -137,7 +138,7 @@ public sealed class PinyonOptions
     /// no cache: for 30 seconds, and for as long as it is below this minimum. With a value above 1, new nodes that
     /// reach only each other wait up to 60 seconds while a discovered address is silent.
     /// </remarks>
-    public int MinMembers { get; set; } = 1;
+    public int MinMembers { get => _node.MinMembers; set => _node.MinMembers = value; }
 
     /// <summary>
     /// How long updates of a key fail with <see cref="CacheFailure.UpdateRefused"/> while its owner does not answer.
@@ -149,7 +150,11 @@ public sealed class PinyonOptions
     /// member reaches the owner, or below <see cref="MinMembers"/>. Reads, sets and removals are never refused, nor are
     /// the keys of a process that has exited. Zero refuses no update at all.
     /// </remarks>
-    public TimeSpan UpdateFailoverTimeout { get; set; } = NodeDefaults.UpdateFailoverTimeout;
+    public TimeSpan UpdateFailoverTimeout
+    {
+        get => _node.UpdateFailoverTimeout;
+        set => _node.UpdateFailoverTimeout = value;
+    }
 
     /// <summary>
     /// The name that this node shares with the members that can fail together with it, such as its host or availability
@@ -205,10 +210,10 @@ public sealed class PinyonOptions
     public bool InsecurePeers { get; set; }
 
     /// <inheritdoc cref="PinyonNodeOptions.MemoryBytes"/>
-    public long MemoryBytes { get; set; } = NodeDefaults.MemoryBytes;
+    public long MemoryBytes { get => _node.MemoryBytes; set => _node.MemoryBytes = value; }
 
     /// <inheritdoc cref="PinyonNodeOptions.RequestTimeout"/>
-    public TimeSpan RequestTimeout { get; set; } = NodeDefaults.RequestTimeout;
+    public TimeSpan RequestTimeout { get => _node.RequestTimeout; set => _node.RequestTimeout = value; }
 
     /// <summary>
     /// The maximum total size, in bytes, of the large messages (above 64 KB) that are in transit between this node and
@@ -223,13 +228,17 @@ public sealed class PinyonOptions
     /// after five sixths of its <c>HostOptions.ShutdownTimeout</c>, so raise that timeout for a large cache. A starting
     /// node waits equally long for replicas that make no progress, and is then ready without them.
     /// </summary>
-    public TimeSpan MigrationTimeout { get; set; } = TimeSpan.FromSeconds(25);
+    public TimeSpan MigrationTimeout { get => _node.MigrationTimeout; set => _node.MigrationTimeout = value; }
 
     /// <inheritdoc cref="PinyonNodeOptions.MigrationBytesPerSecond"/>
-    public long MigrationBytesPerSecond { get; set; }
+    public long MigrationBytesPerSecond
+    {
+        get => _node.MigrationBytesPerSecond;
+        set => _node.MigrationBytesPerSecond = value;
+    }
 
     /// <inheritdoc cref="PinyonNodeOptions.KeyPatterns"/>
-    public IList<string> KeyPatterns { get; } = [];
+    public IList<string> KeyPatterns => _node.KeyPatterns;
 
     /// <summary>
     /// The cache groups. Members may have different groups. If the list is empty, the node has one group,
@@ -238,13 +247,17 @@ public sealed class PinyonOptions
     public IList<GroupOptions> Groups { get; } = [];
 
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
-    internal MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Embedded;
+    internal MemoryPlan MemoryPlan { get => _node.MemoryPlan; set => _node.MemoryPlan = value; }
 
-    /// <summary>Whether the node is the standalone server, and not part of an application.</summary>
-    internal bool IsServer { get; set; }
+    /// <inheritdoc cref="PinyonNodeOptions.IsServer"/>
+    internal bool IsServer { get => _node.IsServer; set => _node.IsServer = value; }
 
     /// <inheritdoc cref="PinyonNodeOptions.ClientGroupDefaults"/>
-    internal GroupOptions? ClientGroupDefaults { get; set; }
+    internal GroupOptions? ClientGroupDefaults
+    {
+        get => _node.ClientGroupDefaults;
+        set => _node.ClientGroupDefaults = value;
+    }
 
     /// <summary>Replaces the network transport in tests and simulations. Null selects the real one.</summary>
     internal IPeerTransport? Transport { get; set; }
@@ -305,7 +318,7 @@ public sealed class PinyonOptions
     internal Func<string, string?> ReadEnvironment { get; set; } = Environment.GetEnvironmentVariable;
 
     /// <summary>The parsed <see cref="Servers"/>, which are set when the node starts, or null for a member.</summary>
-    internal ClientNodeOptions? Client { get; set; }
+    internal ClientNodeOptions? Client { get => _node.Client; set => _node.Client = value; }
 
     internal bool AuthenticatesPeers => this is not { PeerSecret: null, PeerSecretFile: null, PeerCertificate: null };
 
@@ -373,25 +386,14 @@ public sealed class PinyonOptions
     internal IMembershipProvider CreateStaticMembership() =>
         new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}") { Zone = Zone }]);
 
-    internal PinyonNodeOptions ToNodeOptions(IMembershipProvider membership, IPeerTransport transport) => new()
+    internal PinyonNodeOptions ToNodeOptions(IMembershipProvider membership, IPeerTransport transport)
     {
-        Name = Name,
-        Membership = membership,
-        Transport = transport,
-        MemoryBytes = MemoryBytes,
-        MemoryPlan = MemoryPlan,
-        MinMembers = MinMembers,
-        UpdateFailoverTimeout = UpdateFailoverTimeout,
-        Client = Client,
-        IsServer = IsServer,
-        HasLocalCache = EnableLocalCache
-            ?? (Client is null || !ServerlessVariables.Any(name => ReadEnvironment(name) is [_, ..])),
-        RequestTimeout = RequestTimeout,
-        MigrationTimeout = MigrationTimeout,
-        MigrationBytesPerSecond = MigrationBytesPerSecond,
-        KeyPatterns = KeyPatterns,
-        GroupPrefix = GroupPrefix,
-        ClientGroupDefaults = ClientGroupDefaults,
-        Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],
-    };
+        PinyonNodeOptions node = _node.Clone();
+        node.Membership = membership;
+        node.Transport = transport;
+        node.HasLocalCache = EnableLocalCache
+            ?? (Client is null || !ServerlessVariables.Any(name => ReadEnvironment(name) is [_, ..]));
+        if (Groups.Count > 0) node.Groups = [.. Groups];
+        return node;
+    }
 }

@@ -6,8 +6,8 @@ namespace Pinyon.AspNetCore.Configuration;
 
 /// <summary>Binds settings to <see cref="PinyonOptions"/>, for applications and for the standalone server.</summary>
 /// <remarks>
-/// The key of each setting is the name of its property. The binder is handwritten so that it can report all errors,
-/// including misspelled keys, and works without reflection. Errors are added to
+/// The keys are in the tables <see cref="NodeSettings"/> and <see cref="GroupSettings"/>. The binder is handwritten so
+/// that it can report all errors, including misspelled keys, and works without reflection. Errors are added to
 /// <see cref="PinyonOptions.ConfigurationErrors"/>, and <see cref="PinyonOptionsValidator"/> reports them.
 /// </remarks>
 internal static class PinyonOptionsBinder
@@ -28,13 +28,8 @@ internal static class PinyonOptionsBinder
         if (section is IConfigurationSection named && named.Path == named.Key) root.Value = null;
         var reader = new SettingReader([root], options.ConfigurationErrors);
         Bind(reader, options, beforeGroup: null);
-        reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
-        reader.Bind(nameof(options.GroupPrefix), Parsed<string>.Valid, value => options.GroupPrefix = value);
+        foreach (NodeSetting setting in NodeSettings.ForApplications) setting.Bind(reader, options);
         if (section[nameof(options.GroupPrefix)] is "") options.GroupPrefix ??= ""; // The reader skips empty values.
-        reader.FlattenList(nameof(options.Servers));
-        reader.Bind(nameof(options.Servers), Parsed<string>.Valid, value => options.Servers = value);
-        reader.Bind(nameof(options.EnableLocalCache), Switch, value => options.EnableLocalCache = value);
-        reader.Bind(nameof(options.MaxTypedLocalBytes), Size, value => options.MaxTypedLocalBytes = value);
         reader.Find(CachesKey); // Marks the key as valid. Nodes with a service key read their settings from under it.
         reader.RejectUnknownKeys();
     }
@@ -46,26 +41,8 @@ internal static class PinyonOptionsBinder
     public static void Bind(
         SettingReader reader, PinyonOptions options, Action<SettingReader, GroupOptions>? beforeGroup)
     {
-        reader.Bind(nameof(options.Name), AnyText, value => options.Name = value);
-        reader.Bind(nameof(options.ClusterName), AnyText, value => options.ClusterName = value);
-        reader.Bind(nameof(options.Weight), WholeNumber, value => options.Weight = value);
-        reader.Bind(nameof(options.MinMembers), WholeNumber, value => options.MinMembers = value);
-        reader.Bind(nameof(options.UpdateFailoverTimeout), Duration, value => options.UpdateFailoverTimeout = value);
-        reader.Bind(nameof(options.Zone), Parsed<string>.Valid, value => options.Zone = value);
-        reader.Bind(nameof(options.PeerEndpoint), EndpointWithAnyPort, value => options.PeerEndpoint = value);
-        reader.Bind(nameof(options.AdvertisedEndpoint), Address, value => options.AdvertisedEndpoint = value);
-        reader.Bind(nameof(options.PeerSecret), AnyText, value => options.PeerSecret = value);
-        reader.Bind(nameof(options.PeerSecretFile), FileName, value => options.PeerSecretFile = value);
-        reader.Bind(nameof(options.InsecurePeers), Switch, value => options.InsecurePeers = value);
-        reader.Bind(nameof(options.MemoryBytes), Size, value => options.MemoryBytes = value);
-        reader.Bind(nameof(options.MaxInFlightBytes), Size, value => options.MaxInFlightBytes = value);
-        reader.Bind(nameof(options.RequestTimeout), Duration, value => options.RequestTimeout = value);
-        reader.Bind(nameof(options.MigrationTimeout), Duration, value => options.MigrationTimeout = value);
-        reader.Bind(nameof(options.MigrationBytesPerSecond), Size, value => options.MigrationBytesPerSecond = value);
-        reader.FlattenList(nameof(options.KeyPatterns));
-        reader.Bind(
-            nameof(options.KeyPatterns), text => ListOf(text, AnyText), globs => Replace(options.KeyPatterns, globs));
-        BindMembership(reader, options);
+        foreach (NodeSetting setting in NodeSettings.Common) setting.Bind(reader, options);
+        BindEtcd(reader, options);
         if (reader.GetSection(nameof(options.PeerCertificate)) is { } certificate)
         {
             var files = new PeerCertificateFiles("", "", "");
@@ -95,17 +72,8 @@ internal static class PinyonOptionsBinder
         options.HasConfigurationError = key => earlier(key) || reader.FindAll(key).Exists(node => node.HasErrors);
     }
 
-    private static void BindMembership(SettingReader reader, PinyonOptions options)
+    private static void BindEtcd(SettingReader reader, PinyonOptions options)
     {
-        reader.FlattenList(nameof(options.Members), isMap: true);
-        reader.Bind(
-            nameof(options.Members),
-            text => MemberList(text, Member.IsValidName, $"a name of 1 to {Member.MaxNameLength} characters"),
-            members => Replace(options.Members, members));
-        reader.FlattenList(nameof(options.Seeds));
-        reader.Bind(nameof(options.Seeds), text => ListOf(text, Address), seeds => Replace(options.Seeds, seeds));
-        reader.Bind(nameof(options.Dns), Address, value => options.Dns = value);
-
         if (reader.GetSection(nameof(options.Etcd)) is not { } etcd) return;
         if (options.Etcd is IBindableOptions etcdOptions) etcdOptions.Bind(etcd);
         else reader.Reject(etcd.Section, "needs the package Pinyon.Etcd and a call to UseEtcd()");
@@ -190,12 +158,6 @@ internal static class PinyonOptionsBinder
         }.WithDefaults(cache.DefaultEntryOptions ?? new());
 
         TimeSpan? ReadDuration(string key) => reader.TryRead(key, Duration, out TimeSpan value) ? value : null;
-    }
-
-    private static void Replace<T>(IList<T> list, IEnumerable<T> items)
-    {
-        list.Clear();
-        foreach (T item in items) list.Add(item);
     }
 }
 

@@ -84,12 +84,6 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             errors.Add(new(nameof(options.ClusterName), $"must have 1 to {Member.MaxNameLength} characters"));
         }
 
-        if (options.MigrationTimeout < TimeSpan.Zero || options.MigrationTimeout > TimeSpan.FromDays(1))
-        {
-            string actual = FormatDuration(options.MigrationTimeout);
-            errors.Add(new(nameof(options.MigrationTimeout), $"must be from 0s to 24h, not {actual}"));
-        }
-
         return
         [
             .. errors.Select(error => $"{options.Describe(error.Option, error.Group)} {error.Message}."),

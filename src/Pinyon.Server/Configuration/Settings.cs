@@ -6,8 +6,8 @@ namespace Pinyon.Server.Configuration;
 /// <summary>The table of the server's flags, in the order of <c>--help-all</c>.</summary>
 /// <remarks>
 /// The help texts and docs/reference/configuration.md are generated from this table. To add a setting, add a row here,
-/// and read it in <see cref="ServerOptionsReader"/> or, if applications have the setting too, in
-/// <see cref="AspNetCore.Configuration.PinyonOptionsBinder"/>.
+/// and read it in <see cref="ServerOptionsReader"/>. If applications have the setting too, add a row to
+/// <see cref="AspNetCore.Configuration.NodeSettings"/> instead of reading it.
 /// </remarks>
 internal static class Settings
 {

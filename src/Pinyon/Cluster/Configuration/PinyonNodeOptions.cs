@@ -175,6 +175,8 @@ public sealed class PinyonNodeOptions
         Require(nameof(LoggerFactory), LoggerFactory is not null, "must not be null");
         Require(nameof(RequestTimeout), RequestTimeout > TimeSpan.Zero && RequestTimeout <= MaxRequestTimeout,
             $"must be greater than zero and at most 49 days, not {Quantity.FormatDuration(RequestTimeout)}");
+        Require(nameof(MigrationTimeout), MigrationTimeout >= TimeSpan.Zero && MigrationTimeout <= TimeSpan.FromDays(1),
+            $"must be from 0s to 24h, not {Quantity.FormatDuration(MigrationTimeout)}");
         Require(nameof(MigrationBytesPerSecond), MigrationBytesPerSecond is 0 or >= 1024,
             $"must be 0 for no limit or at least 1KB, not {Quantity.FormatSize(MigrationBytesPerSecond)}");
 
