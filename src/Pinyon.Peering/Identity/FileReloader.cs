@@ -20,6 +20,7 @@ internal sealed class FileReloader<T> : IDisposable
     private readonly Func<string, byte[]> _readFile;
     private readonly Func<byte[][], T> _parse;
     private readonly ILogger _logger;
+    private readonly TimeProvider _time;
     private readonly ITimer _timer;
     private volatile T _current;
     private volatile string? _error;
@@ -45,6 +46,7 @@ internal sealed class FileReloader<T> : IDisposable
         _readFile = readFile;
         _parse = parse;
         _logger = new NonThrowingLogger(logger);
+        _time = time;
         try
         {
             _loadedContents = _lastReadContents = ReadFiles();
@@ -59,6 +61,12 @@ internal sealed class FileReloader<T> : IDisposable
     }
 
     public T Current => _current;
+
+    /// <summary>
+    /// The timestamp of the latest poll that has read other contents than the poll before it, or null if none has. Read
+    /// it in <see cref="OnPolled"/>.
+    /// </summary>
+    public long? ChangedAt { get; private set; }
 
     /// <summary>Why the changed files cannot be used, for health reports, or null if they are in use.</summary>
     public string? Problem => _error is { } error
@@ -105,7 +113,12 @@ internal sealed class FileReloader<T> : IDisposable
         try
         {
             byte[][] content = _lastReadContents = ReadFiles();
-            if (!IsSame(content, previous)) return;
+            if (!IsSame(content, previous))
+            {
+                ChangedAt = _time.GetTimestamp();
+                return;
+            }
+
             if (!IsSame(content, _loadedContents))
             {
                 _current = Parse(content);

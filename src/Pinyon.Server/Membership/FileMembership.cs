@@ -1,5 +1,8 @@
 using System.Collections.Immutable;
+using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Peering.Identity;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Membership;
@@ -21,27 +24,25 @@ namespace Pinyon.Server.Membership;
 /// </remarks>
 internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, IDisposable
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-
     /// <summary>
     /// How long the file must be unchanged before its contents take effect. This is two polling intervals minus a
     /// tolerance for early timers, so three consecutive reads must agree.
     /// </summary>
-    private static readonly TimeSpan SettleTime = (2 * Interval) - TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan SettleTime = TimeSpan.FromMilliseconds(1_900);
 
     private readonly string _path;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly MutableMembership _membership;
-    private readonly ITimer _timer;
-    private Parsed<byte[]>? _lastContent;
-    private long _unchangedSince;
+    private readonly FileReloader<Contents> _file;
+    private readonly long _startedAt;
+    private readonly bool _isStarted;
 
-    /// <summary>How long the file had been unchanged when this provider was created, until it changes.</summary>
-    private TimeSpan _ageAtStart;
+    /// <summary>How long the file had been unchanged when this provider was created.</summary>
+    private readonly TimeSpan _ageAtStart;
+    private Parsed<byte[]> _lastRead;
     private volatile string _lastErrors = "";
     private volatile bool _hasSettled;
-    private bool _isPolling;
 
     /// <summary>Creates the provider and starts polling the file.</summary>
     /// <param name="path">The path of the member file.</param>
@@ -54,14 +55,20 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
     {
         _path = path;
         _time = time;
-        _logger = logger;
+        _logger = new NonThrowingLogger(logger);
         _membership = new MutableMembership(members);
-        _lastContent = SmallFile.Read(path);
-        _unchangedSince = time.GetTimestamp();
+        _file = new([path], Read, _ => ParseLastRead(), NullLogger.Instance, time)
+        {
+            OnUnusable = error => new Contents(Snapshot: null, $"names {path}, which cannot be read: {error}"),
+            OnPolled = OnPolled,
+        };
+
+        // Take the file's age after its contents, so that contents from before a later write never count as old.
+        _startedAt = time.GetTimestamp();
         TimeSpan age = time.GetUtcNow().UtcDateTime - File.GetLastWriteTimeUtc(path);
         _ageAtStart = TimeSpan.FromTicks(Math.Max(age.Ticks, 0));
-        Poll();
-        _timer = time.CreateTimer(static file => ((FileMembership)file!).Poll(), this, Interval, Interval);
+        ApplyIfSettled(_file.Current);
+        Volatile.Write(ref _isStarted, true);
     }
 
     /// <inheritdoc/>
@@ -83,83 +90,48 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
         _membership.WatchAsync(cancellationToken);
 
     /// <summary>Stops polling the member file.</summary>
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _file.Dispose();
 
-    private void Poll()
+    // An error stands in for the contents of an unreadable file, so that it too must settle before it is reported.
+    private byte[] Read(string path)
     {
-        if (Interlocked.Exchange(ref _isPolling, true)) return; // The previous poll is still running.
-        try
-        {
-            Parsed<byte[]> content = SmallFile.Read(_path);
-            if (!HasSettled(content)) return;
-            Parsed<ImmutableArray<Member>> members = MemberFile.Parse(content, _path);
-            if (ReportErrors(members.Errors)) Publish(members.Value);
-            _hasSettled |= members.Errors.IsEmpty;
-        }
-        catch (Exception exception)
-        {
-            // Log the exception instead of throwing it. This method runs in a timer callback, where an unhandled
-            // exception would terminate the process.
-            TryLogException(exception);
-        }
-        finally
-        {
-            Volatile.Write(ref _isPolling, false);
-        }
+        _lastRead = SmallFile.Read(path);
+        return _lastRead.IsValid ? _lastRead.Value : Encoding.UTF8.GetBytes(_lastRead.Errors[0]);
     }
 
-    /// <summary>
-    /// Returns true if the file's contents, or the error from reading it, have been unchanged for at least
-    /// <see cref="SettleTime"/>.
-    /// </summary>
-    private bool HasSettled(Parsed<byte[]> content)
+    private Contents ParseLastRead()
     {
-        if (_lastContent is { } last && IsSame(content, last))
-        {
-            return _ageAtStart + _time.GetElapsedTime(_unchangedSince) >= SettleTime;
-        }
-
-        _lastContent = content;
-        _ageAtStart = TimeSpan.Zero;
-        _unchangedSince = _time.GetTimestamp();
-        return false;
+        Parsed<ImmutableArray<Member>> members = MemberFile.Parse(_lastRead, _path);
+        return new Contents(members.IsValid ? new(members.Value) : null, string.Join("; ", members.Errors));
     }
 
-    private static bool IsSame(Parsed<byte[]> one, Parsed<byte[]> other) =>
-        one.Errors.SequenceEqual(other.Errors) && one.Value.AsSpan().SequenceEqual(other.Value);
-
-    /// <summary>Logs the file's validation errors, unless they are the same as at the previous poll.</summary>
-    /// <returns>True if there are no errors, so that the file can be used.</returns>
-    private bool ReportErrors(ImmutableArray<string> problems)
+    private void OnPolled(Contents contents)
     {
-        string errors = string.Join("; ", problems);
-        if (errors != _lastErrors && errors.Length > 0)
-        {
-            LogInvalidFile(_logger, "--members-file", errors);
-        }
-
-        _lastErrors = errors;
-        return errors.Length == 0;
+        // On a busy machine, the constructor can still be running at the first poll.
+        if (Volatile.Read(in _isStarted)) ApplyIfSettled(contents);
     }
 
-    private void TryLogException(Exception exception)
+    private void ApplyIfSettled(Contents contents)
     {
-        try
-        {
-            LogFailed(_logger, _path, exception);
-        }
-        catch (Exception)
-        {
-            // Ignore the exception. The logger itself threw it, so there is nowhere to report it.
-        }
-    }
+        TimeSpan unchangedTime = _file.ChangedAt is { } changedAt
+            ? _time.GetElapsedTime(changedAt)
+            : _ageAtStart + _time.GetElapsedTime(_startedAt);
+        if (unchangedTime < SettleTime) return;
 
-    private void Publish(ImmutableArray<Member> members)
-    {
-        var snapshot = new MembershipSnapshot(members);
-        if (snapshot.Members.SequenceEqual(Current.Members)) return;
-        _membership.Set(snapshot);
-        LogMembers(_logger, _path, members.Length);
+        if (contents.Errors is not "" && contents.Errors != _lastErrors)
+        {
+            LogInvalidFile(_logger, "--members-file", contents.Errors);
+        }
+
+        _lastErrors = contents.Errors;
+        if (contents.Snapshot is not { } snapshot) return;
+        if (!snapshot.Members.SequenceEqual(Current.Members))
+        {
+            _membership.Set(snapshot);
+            LogMembers(_logger, _path, snapshot.Members.Length);
+        }
+
+        _hasSettled = true;
     }
 
     [LoggerMessage(20, LogLevel.Information, "Read {Path} (members: {Count}).")]
@@ -169,6 +141,6 @@ internal sealed partial class FileMembership : IMembershipProvider, IDiscovery, 
         "Cannot use the member file: {Flag} {Errors}. The member list is unchanged until the file is fixed.")]
     private static partial void LogInvalidFile(ILogger logger, string flag, string errors);
 
-    [LoggerMessage(22, LogLevel.Error, "Failed to read the member file {Path}. Retrying in one second.")]
-    private static partial void LogFailed(ILogger logger, string path, Exception exception);
+    /// <summary>The members that the file lists, or null and the errors that make the file unusable.</summary>
+    private sealed record Contents(MembershipSnapshot? Snapshot, string Errors);
 }
