@@ -29,6 +29,9 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     /// <summary>The changes of ambient transactions, by database name.</summary>
     private readonly ConditionalWeakTable<Transaction, Dictionary<string, ChangeSet>> _ambient = [];
 
+    /// <summary>Guards the dictionaries in <see cref="_ambient"/>, because threads can share a transaction.</summary>
+    private readonly OrderedLock _ambientLock = new();
+
     /// <summary>Invalidates the changes that a context has just made, or retains them until their commit.</summary>
     /// <param name="context">The context.</param>
     /// <param name="changes">The changes.</param>
@@ -250,7 +253,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     private void RetainAmbient(Transaction transaction, string database, ChangeSet changes, bool exposesRollback)
     {
         Dictionary<string, ChangeSet> databases = _ambient.GetOrCreateValue(transaction);
-        lock (databases)
+        using (_ambientLock.Enter())
         {
             if (!databases.TryAdd(database, changes))
             {

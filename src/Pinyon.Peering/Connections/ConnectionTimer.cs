@@ -22,6 +22,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
     private const long Never = long.MaxValue;
 
     private static readonly ConditionalWeakTable<TimeProvider, Scheduler> Schedulers = [];
+    private static readonly OrderedLock SchedulersLock = new();
 
     private readonly Scheduler _scheduler = GetScheduler(time);
 
@@ -34,7 +35,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
     // The lock prevents a second scheduler, whose thread would never end.
     private static Scheduler GetScheduler(TimeProvider time)
     {
-        lock (Schedulers) return Schedulers.GetValue(time, static time => new Scheduler(time));
+        using (SchedulersLock.Enter()) return Schedulers.GetValue(time, static time => new Scheduler(time));
     }
 
     private void Check(long dueAt)

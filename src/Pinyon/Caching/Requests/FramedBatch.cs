@@ -11,8 +11,20 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
 {
     private int _first;
     private int _last;
-    private bool _hasEnded;
+    private State _state;
     private StartedRequest? _rest;
+
+    private enum State
+    {
+        /// <summary>All items wait for the frame's reply.</summary>
+        Waiting,
+
+        /// <summary>The items from <see cref="FramedCount"/> on have left the frame.</summary>
+        Detached,
+
+        /// <summary>The batch has been completed or has failed.</summary>
+        Ended,
+    }
 
     public FramedCall Call => call;
 
@@ -55,15 +67,19 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
     /// <param name="awaitReply">Awaits the request that the owner has started, or is null if there is none.</param>
     public void Detach(int position, in PeerRequestSender.SentRequest frame, ReplyAwaiter? awaitReply)
     {
-        lock (call)
+        if (_state is not State.Waiting) return;
+        Invariant.Assert((uint)(position - Start) < Count, "A batch is detached at one of its own items.");
+        int framedCount = position - Start;
+
+        // The awaiter runs outside the lock, because it can report a failure to the link at once.
+        StartedRequest? rest = null;
+        if (awaitReply is not null)
         {
-            if (_hasEnded || FramedCount < Count) return;
-            Invariant.Assert((uint)(position - Start) < Count, "A batch is detached at one of its own items.");
-            FramedCount = position - Start;
-            if (awaitReply is null) return;
-            PeerRequest request = frame.WithItems(new PeerItem[Count - FramedCount]).Request;
-            _rest = new(frame, awaitReply(request, call.Deadline.Remaining, call.Token));
+            PeerRequest request = frame.WithItems(new PeerItem[Count - framedCount]).Request;
+            rest = new(frame, awaitReply(request, call.Deadline.Remaining, call.Token));
         }
+
+        if (!TryDetach(framedCount, rest) && rest is not null) _ = DiscardAsync(rest);
     }
 
     /// <summary>Records the batch's part of the frame's reply: its results, and their values.</summary>
@@ -109,28 +125,44 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
         return new TargetBatch(new RequestTarget(owner), positions) { Started = _rest };
     }
 
+    // Reports the frame's error, which also concerns the items that were not detached.
     private static async ValueTask<PeerReply> FailAfterAsync(StartedRequest? detached, Exception error)
+    {
+        if (detached is not null) await DiscardAsync(detached);
+        throw error;
+    }
+
+    private static async Task DiscardAsync(StartedRequest detached)
     {
         try
         {
-            if (detached is not null) (await detached.Reply).Dispose();
+            (await detached.Reply).Dispose();
         }
         catch (PeerException)
         {
-            // Report the frame's error, which also concerns the items that were not detached.
+            // The batch has already failed with another error.
         }
+    }
 
-        throw error;
+    // Returns false if the batch has ended meanwhile.
+    private bool TryDetach(int framedCount, StartedRequest? rest)
+    {
+        using (call.Router.DetachLock.Enter())
+        {
+            if (Interlocked.CompareExchange(ref _state, State.Detached, State.Waiting) != State.Waiting) return false;
+            FramedCount = framedCount;
+            _rest = rest;
+            return true;
+        }
     }
 
     // The reply, a timeout and a cancellation arrive on different threads.
     private bool TryEnd()
     {
-        lock (call)
-        {
-            bool hadEnded = _hasEnded;
-            _hasEnded = true;
-            return !hadEnded;
-        }
+        State before = Interlocked.Exchange(ref _state, State.Ended);
+
+        // Wait until TryDetach has written its fields. A batch that was never detached takes no lock.
+        if (before is State.Detached) call.Router.DetachLock.Enter().Dispose();
+        return before is not State.Ended;
     }
 }

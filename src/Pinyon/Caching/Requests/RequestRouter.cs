@@ -72,6 +72,9 @@ internal sealed class RequestRouter
 
     public FrameDispatcher Frames { get; }
 
+    /// <summary>Guards the detachment of each <see cref="FramedBatch"/>, so that no call allocates a lock.</summary>
+    public OrderedLock DetachLock { get; } = new();
+
     public KeyGetter Getter { get; }
 
     private StartGate StartGate => _views.LocalState.StartGate;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.ReadLeases;
@@ -38,7 +39,7 @@ internal sealed record RoutedRequest(
     /// Guards <see cref="View"/>, <see cref="FirstErrors"/> and the unknown members while batches follow redirects.
     /// Most requests have no redirect, so the lock is created on demand.
     /// </summary>
-    private Lock? _redirectLock;
+    private StrongBox<OrderedLock>? _redirectLock;
 
     /// <summary>The shared list of item indexes for a request that has a single item.</summary>
     public static List<int> SingleIndex { get; } = [0];
@@ -285,7 +286,7 @@ internal sealed record RoutedRequest(
             bool isUnreachable = outcome.IsRedirectTargetUnreachable(isRead: !Operation.IsWrite());
             bool isMoved = outcome is { Error: null, Result.Owner: not null };
             if (!isMoved && !isUnreachable && !IsRefusedUntilReturn(index, currentView.States)) continue;
-            lock (LazyInitializer.EnsureInitialized(ref _redirectLock))
+            using (LazyInitializer.EnsureInitialized(ref _redirectLock, static () => new(new())).Value.Enter())
             {
                 View = currentView;
                 if (isUnreachable) SaveFirstError(index);
