@@ -7,6 +7,7 @@ using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.OutputCaching;
 using Pinyon.Configuration;
 using Pinyon.Requests;
 

@@ -4,6 +4,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Configuration;
 using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering;

@@ -16,7 +16,7 @@ internal static class ProductCode
         global using System.Net.Http; global using System.Threading; global using System.Threading.Tasks;
         global using Pinyon.Advanced; global using Pinyon.Batching; global using Pinyon.Scheduling;
         global using Pinyon.Membership; global using Pinyon.Monitoring; global using Pinyon.Primitives;
-        global using Pinyon.Store.Checks;
+        global using Pinyon.Store.Buffers; global using Pinyon.Store.Checks; global using Pinyon.Store.Locks;
         """;
 
     private const string CoreUsings = "global using Pinyon.Configuration; global using Pinyon.Context;";
@@ -33,7 +33,7 @@ internal static class ProductCode
     private const string Namespaces = """
         namespace Pinyon.Advanced { } namespace Pinyon.Batching { } namespace Pinyon.Scheduling { }
         namespace Pinyon.Membership { } namespace Pinyon.Monitoring { } namespace Pinyon.Primitives { }
-        namespace Pinyon.Store.Checks { }
+        namespace Pinyon.Store.Buffers { } namespace Pinyon.Store.Checks { } namespace Pinyon.Store.Locks { }
         """;
 
     private static readonly Lazy<IReadOnlyDictionary<string, CSharpCompilation>> All = new(CompileAll);

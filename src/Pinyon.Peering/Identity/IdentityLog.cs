@@ -3,16 +3,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>Log messages about credential files and the authentication of peers.</summary>
+/// <summary>Log messages about the authentication of peers.</summary>
 internal static partial class IdentityLog
 {
-    [LoggerMessage(40, LogLevel.Information, "Reloaded the changed credential files {Files}.")]
-    public static partial void Reloaded(ILogger logger, string files);
-
-    [LoggerMessage(41, LogLevel.Warning,
-        "A changed credential file cannot be used; the previous credentials stay in effect until it is fixed. {Error}")]
-    public static partial void ReloadFailed(ILogger logger, string error);
-
     [LoggerMessage(42, LogLevel.Warning,
         "Everyone who can connect to {EndPoint} can read and write all entries, unencrypted. To secure the peer port, "
             + "configure a secret file or certificates on all members.")]

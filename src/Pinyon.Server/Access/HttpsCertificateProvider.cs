@@ -1,6 +1,7 @@
 using System.Net.Security;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Pinyon.Configuration;
 using Pinyon.Peering.Identity;
 using Pinyon.Server.Configuration.Values;
 

@@ -2,7 +2,6 @@ using System.Buffers.Text;
 using System.Text;
 using Microsoft.Extensions.Primitives;
 using Pinyon.Configuration;
-using Pinyon.Peering.Identity;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Access;

@@ -1,5 +1,5 @@
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Peering.Identity;
+using Pinyon.Configuration;
 
 namespace Pinyon.Server.Configuration;
 
@@ -32,7 +32,7 @@ internal sealed class SecretWatcher(IEnumerable<Secret> secrets, ILogger logger)
         _error = next.SelectMany(secret => secret.Errors).FirstOrDefault();
         if (_error is { } error)
         {
-            IdentityLog.ReloadFailed(logger, error);
+            ReloadLog.ReloadFailed(logger, error);
             return false;
         }
 
@@ -40,7 +40,7 @@ internal sealed class SecretWatcher(IEnumerable<Secret> secrets, ILogger logger)
         if (texts.SequenceEqual(_secrets.Select(secret => secret.Text))) return false;
         foreach ((Secret secret, string text) in _secrets.Zip(texts)) secret.Text = text;
         string files = string.Join(", ", _secrets.Select(secret => secret.File));
-        IdentityLog.Reloaded(logger, files);
+        ReloadLog.Reloaded(logger, files);
         return true;
     }
 }

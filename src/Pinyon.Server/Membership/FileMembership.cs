@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Peering.Identity;
+using Pinyon.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Membership;

@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 
-namespace Pinyon.Store.Checks;
+namespace Pinyon.Store.Buffers;
 
 /// <summary>Allocates and pools the byte arrays whose length depends on a value or a message.</summary>
 /// <remarks>

@@ -5,7 +5,7 @@ using System.Reflection.PortableExecutable;
 using System.Security.Cryptography;
 using System.Text;
 
-namespace Pinyon.AspNetCore.Distributed;
+namespace Pinyon.AspNetCore.OutputCaching;
 
 /// <summary>Identifies the build of the running application, by a hash of the files that decide its markup.</summary>
 /// <remarks>

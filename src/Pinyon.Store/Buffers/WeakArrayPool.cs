@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Pinyon.Store.Checks;
+namespace Pinyon.Store.Buffers;
 
 /// <summary>
 /// A pool of large arrays that retains no memory: it reuses a returned array only until the garbage collector frees it.

@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Pinyon.Store.Checks;
+namespace Pinyon.Store.Buffers;
 
 /// <summary>
 /// Collects bytes in one growing array from <see cref="ByteArrays"/>. The array is not pooled, so the written memory

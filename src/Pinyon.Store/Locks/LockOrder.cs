@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Pinyon.Store.Checks;
+namespace Pinyon.Store.Locks;
 
 /// <summary>
 /// Checks in the tests that every thread takes its locks in the order of <see cref="LockRank"/>. A wrong order fails

@@ -1,4 +1,4 @@
-namespace Pinyon.Store.Checks;
+namespace Pinyon.Store.Locks;
 
 /// <summary>
 /// The order of all locks. A thread may wait for an <see cref="OrderedLock"/> only if the locks that it holds have

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 
-namespace Pinyon.Peering.Identity;
+namespace Pinyon.Configuration;
 
 /// <summary>
 /// Holds a value parsed from a set of files, and reloads the value when the files change. The files are polled every
@@ -123,7 +123,7 @@ internal sealed class FileReloader<T> : IDisposable
             {
                 _current = Parse(content);
                 _loadedContents = content;
-                IdentityLog.Reloaded(_logger, string.Join(", ", _files));
+                ReloadLog.Reloaded(_logger, string.Join(", ", _files));
             }
 
             _error = null;
@@ -147,7 +147,7 @@ internal sealed class FileReloader<T> : IDisposable
         _error = error;
         if (OnUnusable is null)
         {
-            IdentityLog.ReloadFailed(_logger, error);
+            ReloadLog.ReloadFailed(_logger, error);
             return;
         }
 

@@ -8,7 +8,7 @@ using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.FrontEnds;
 
-namespace Pinyon.AspNetCore.Distributed;
+namespace Pinyon.AspNetCore.OutputCaching;
 
 /// <summary>
 /// An output cache policy that gives a response the dependencies of the entries and queries that it has read, and keeps

@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Pinyon.Store.Checks;
+namespace Pinyon.Store.Locks;
 
 /// <summary>
 /// A reentrant lock with a <see cref="LockRank"/>, which the tests check whenever a thread waits for it. Use it as

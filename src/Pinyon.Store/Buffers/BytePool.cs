@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 
-namespace Pinyon.Store.Checks;
+namespace Pinyon.Store.Buffers;
 
 /// <summary>Rents byte arrays from <see cref="ArrayPool{T}.Shared"/>, and poisons them in the stress tests.</summary>
 [SuppressMessage("ApiDesign", "RS0030", Justification = "This class replaces the banned property.")]

@@ -6,7 +6,7 @@ using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 using Pinyon.Values;
 
-namespace Pinyon.AspNetCore.Distributed;
+namespace Pinyon.AspNetCore.OutputCaching;
 
 /// <summary>The state of one request that passes the output cache middleware.</summary>
 /// <param name="context">The middleware's state of the request.</param>

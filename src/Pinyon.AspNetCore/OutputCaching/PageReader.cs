@@ -1,12 +1,13 @@
 using System.Buffers;
 using System.Text;
+using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 
-namespace Pinyon.AspNetCore.Distributed;
+namespace Pinyon.AspNetCore.OutputCaching;
 
 /// <summary>Reads the pages of the output cache from an in-process (L1) cache, or else from their owners.</summary>
 /// <param name="group">The group of the output cache.</param>

@@ -2,12 +2,13 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.ExceptionServices;
 using Microsoft.AspNetCore.OutputCaching;
+using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 
-namespace Pinyon.AspNetCore.Distributed;
+namespace Pinyon.AspNetCore.OutputCaching;
 
 /// <summary>
 /// Stores the responses of ASP.NET Core output caching in a cache group. Failures are thrown; the output cache

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 
-namespace Pinyon.AspNetCore.Distributed;
+namespace Pinyon.AspNetCore.OutputCaching;
 
 /// <summary>Lets one request of this instance render a missing page, while the others wait (single flight).</summary>
 /// <remarks>
