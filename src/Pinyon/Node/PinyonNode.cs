@@ -231,7 +231,8 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             }
 
             _components.Add(meter.CreateInstruments(StatisticsSource));
-            Views.Start([LocalGroups, log, _slots, _keyEvents, _keyEvents.Notifier, confirmer]);
+            var groupObserver = new GroupViewObserver(LocalGroups, tasks);
+            Views.Start([groupObserver, log, _slots, _keyEvents, _keyEvents.Notifier, confirmer]);
             StartTicking(options.TimeProvider);
             _components.Add(tasks);
         }

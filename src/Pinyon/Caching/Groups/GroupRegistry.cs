@@ -13,7 +13,7 @@ namespace Pinyon.Groups;
 /// Holds the groups that this node stores: those that its configuration declares, and those that only other members
 /// declare. Announces them to other members, and adapts them to the announcements that it receives.
 /// </summary>
-internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDisposable
+internal sealed class GroupRegistry : IGroupExchange, IAsyncDisposable
 {
     // Every slot owner stores its share of every group, so members may declare different groups:
     //
@@ -51,12 +51,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// </summary>
     private const long RepeatInterval = GroupDirectory.UnlistedLifetime / 3;
 
-    /// <summary>
-    /// How long members may have different settings without a warning, in milliseconds. A reload or a deployment
-    /// reaches them one at a time.
-    /// </summary>
-    private const long RollingChangeTime = 180_000;
-
     private readonly Func<GroupOptions, LocalGroup?, LocalGroup> _createGroup;
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
@@ -64,6 +58,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private readonly GroupDirectory _directory = new();
     private readonly SharedGroupDetector _sharing;
     private readonly TrackingGroupTable _tracking;
+    private readonly GroupProblemMonitor _problems;
 
     /// <summary>For each undeclared group, the latest time at which some member declared it.</summary>
     private readonly Dictionary<LocalGroup, long> _lastDeclaredAt = [];
@@ -80,13 +75,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private volatile FrozenDictionary<string, LocalGroup> _declared;
     private volatile FrozenDictionary<string, LocalGroup> _groups;
     private volatile GroupAnnouncement _announcement;
-    private volatile string[] _problems = [];
-    private string[] _warnings = [];
-    private long? _differentSince;
     private ReplicaSlots _storedSlots = ReplicaSlots.Empty;
     private ulong _joinedAt;
     private long _repeatedAt;
-    private long? _limitExceededAt;
     private bool _mustNotifyMembers;
     private bool _isDisposed;
 
@@ -109,6 +100,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         _views = views;
         _node = node;
         _sharing = new SharedGroupDetector(node);
+        _problems = new GroupProblemMonitor(node);
         _tracking = new TrackingGroupTable(All);
         _tracking.Update(All, others: []);
         _joinedAt = hasJoined ? node.Clock.Now : 0;
@@ -161,12 +153,13 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <inheritdoc cref="TrackingGroupTable.Groups"/>
     public IReadOnlyDictionary<string, DependencyTracking> TrackingGroups => _tracking.Groups;
 
-    /// <summary>Describes a difference between the members' groups that needs attention, or is null.</summary>
-    public string? Problem => _problems.FirstOrDefault();
+    /// <inheritdoc cref="GroupProblemMonitor.Problem"/>
+    public string? Problem => _problems.Problem;
 
     private DefaultReplicaPolicy DefaultReplicas => new(_directory, ClientGroupDefaults);
 
-    private IEnumerable<IViewObserver> Observers => All.Select(group => group.Invalidator);
+    private UndeclaredOptionsPolicy UndeclaredOptions =>
+        new(_directory, DefaultReplicas, FindDeclared(PinyonNodeOptions.DefaultGroup)?.Options);
 
     /// <inheritdoc cref="NearCaching.NearCacheInvalidator.InvalidateSlotsAsync"/>
     public Task InvalidateCopiesAsync(SlotSet slots) =>
@@ -326,37 +319,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         }
     }
 
-    void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
-    {
-        SetStoredSlots(after.States.Stored);
-        foreach (LocalGroup group in All)
-        {
-            group.Analyzer.Takeovers.Update(before.States, after.States, group.Options.ReplicaCount);
-        }
-
-        foreach (IViewObserver group in Observers) group.OnViewChanging(before, after);
-    }
-
-    void IViewObserver.DrainWrites()
-    {
-        foreach (LocalGroup group in All) group.KeyLocks.Drain();
-    }
-
-    void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
-    {
-        foreach (IViewObserver group in Observers) group.OnViewChanged(before, after);
-    }
-
-    // The waiters of load leases and of locked keys resume on the waking thread, so this leaves the link's stack.
-    void IViewObserver.OnMemberExited(MemberLink link) => _node.Tasks.Defer(() =>
-    {
-        foreach (LocalGroup group in All)
-        {
-            group.LoadLeases.ExpireTokensOf(link.Member.Name);
-            group.Atomic.AbortTransactionsOf(link.Member.Name);
-        }
-    });
-
     private static FrozenDictionary<string, LocalGroup> ToFrozen(IEnumerable<LocalGroup> groups) =>
         groups.ToFrozenDictionary(group => group.Name, StringComparer.Ordinal);
 
@@ -426,11 +388,11 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         {
             if (Find(name) is { } existing) return existing;
             if (_declared.ContainsKey(name)) return null;
-            if (_isDisposed || ChooseOptionsLocked(name) is not { } options) return null;
+            if (_isDisposed || UndeclaredOptions.Choose(name) is not { } options) return null;
             bool isDatabase = DatabaseNames.IsNumbered(name);
             if (!isDatabase && _lastDeclaredAt.Keys.Count(NeedsDeclaration) >= MaxUndeclaredGroups)
             {
-                _limitExceededAt = _node.Time.Now;
+                _problems.OnLimitExceeded();
                 return null;
             }
 
@@ -460,44 +422,13 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         }
     }
 
-    // Returns the options for the storage of an undeclared group, or null if the group is unknown.
-    private GroupOptions? ChooseOptionsLocked(string name)
-    {
-        GroupDefinition? definition = _directory.ChooseDefinition(name);
-        GroupOptions? announced = definition is null ? null : DefaultReplicas.ToOptions(name, definition);
-        return FindLatestOptionsLocked(name, announced) ?? announced;
-    }
-
-    // Returns the options that an undeclared group should have: those of its latest declaration, or for a database
-    // without a declaration, those that it inherits. Returns null if there are neither. A group that is in use retains
-    // the slots that its current options give its keys.
-    private GroupOptions? FindLatestOptionsLocked(string name, GroupOptions? current)
-    {
-        if (current is not null && _directory.FindDeclaration(name, current.SlotSource) is { } latest)
-        {
-            return DefaultReplicas.ToOptions(name, latest.Definition);
-        }
-
-        if (!DatabaseNames.IsNumbered(name) || FindDefaultDefinitionLocked() is not { } definition) return null;
-        GroupOptions defaults = DefaultReplicas.ToOptions(PinyonNodeOptions.DefaultGroup, definition);
-        GroupOptions inherited = CreateDatabaseOptions(name, defaults);
-        inherited.ReplicaCount = DefaultReplicas.GetDatabaseCount(definition, defaults);
-        inherited.UseHashTags = current?.UseHashTags ?? true;
-        inherited.Placement = (current ?? defaults).Placement;
-        return inherited;
-    }
-
-    private GroupDefinition? FindDefaultDefinitionLocked() => FindDeclared(PinyonNodeOptions.DefaultGroup) is { } own
-        ? GroupSettings.ToDefinition(own.Options, isDeclared: true)
-        : _directory.ChooseDefinition(PinyonNodeOptions.DefaultGroup);
-
     // Applies the latest declaration to each undeclared group, and the members' replica counts to every group.
     private void ApplyDefinitionsLocked()
     {
         if (AgreeOnDefaultReplicasLocked()) PublishLocked(All);
         foreach (LocalGroup group in _lastDeclaredAt.Keys)
         {
-            if (FindLatestOptionsLocked(group.Name, group.Options) is not { } next) continue;
+            if (UndeclaredOptions.FindLatest(group.Name, group.Options) is not { } next) continue;
             GroupSetting[] changed =
                 [.. GroupSettings.All.Where(each => !each.IsFixed && each.Get(next) != each.Get(group.Options))];
             if (changed.Length == 0 && next.Unset == group.Options.Unset) continue;
@@ -661,30 +592,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         IEnumerable<string?> comparisons = All.Select(group => _declared.ContainsKey(group.Name)
             ? SettingsComparer.CompareDeclared(group.Options, _directory, view, _node.IsClient)
             : SettingsComparer.CompareUndeclared(group.Options, _directory, ClientGroupDefaults));
-        string[] differences = [.. comparisons.OfType<string>()];
-        _differentSince = differences is [] ? null : _differentSince ?? now;
-        List<string> problems = [.. GetConflicts(), .. differences];
-        if (now - _limitExceededAt < RetentionTime)
-        {
-            problems.Add($"This node rejects requests for new groups, because it stores {MaxUndeclaredGroups} groups "
-                + "that only other members declare. Declare some of them on this node, or use fewer groups.");
-        }
-
-        string[] expected = now - _differentSince < RollingChangeTime ? differences : [];
-        foreach (string difference in expected.Except(_problems, StringComparer.Ordinal))
-        {
-            _node.Tasks.Defer(() => NodeLog.GroupChanging(_node.Logger, difference));
-        }
-
-        string[] warnings = [.. problems.Except(expected, StringComparer.Ordinal)];
-        foreach (string problem in warnings.Except(_warnings, StringComparer.Ordinal))
-        {
-            _node.Tasks.Defer(() => NodeLog.GroupsDiffer(_node.Logger, problem));
-        }
-
-        if (problems.Count == 0 && _problems.Length > 0) _node.Tasks.Defer(() => NodeLog.GroupsAgree(_node.Logger));
-        _problems = [.. problems];
-        _warnings = warnings;
+        _problems.Update(GetConflicts(), [.. comparisons.OfType<string>()], now);
     }
 
     /// <summary>
@@ -703,21 +611,4 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         foreach (LocalGroup group in All) group.Maintenance.SweepAfterEviction(writtenBytes);
     }
-
-    /// <summary>Returns the options of a database that no member configures.</summary>
-    /// <param name="name">The name of the database's group.</param>
-    /// <param name="defaults">The options of the group <c>default</c>, whose storage options are inherited.</param>
-    private static GroupOptions CreateDatabaseOptions(string name, GroupOptions defaults) => new()
-    {
-        Name = name,
-        WaitForReplicas = defaults.WaitForReplicas,
-        CapacityShare = defaults.CapacityShare,
-        EnableNearCache = defaults.EnableNearCache,
-        ExplicitMinReads = defaults.ExplicitMinReads,
-        NearCacheRepeatedReads = defaults.NearCacheRepeatedReads,
-        Eviction = defaults.Eviction,
-        EvictionScope = defaults.EvictionScope,
-        MidpointOldPercent = defaults.MidpointOldPercent,
-        MidpointOldTime = defaults.MidpointOldTime,
-    };
 }
