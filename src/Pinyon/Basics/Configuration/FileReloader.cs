@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 
-namespace Pinyon.Peering.Identity;
+namespace Pinyon.Configuration;
 
 /// <summary>
 /// Holds a value parsed from a set of files, and reloads the value when the files change. The files are polled every
@@ -20,6 +20,7 @@ internal sealed class FileReloader<T> : IDisposable
     private readonly Func<string, byte[]> _readFile;
     private readonly Func<byte[][], T> _parse;
     private readonly ILogger _logger;
+    private readonly TimeProvider _time;
     private readonly ITimer _timer;
     private volatile T _current;
     private volatile string? _error;
@@ -45,6 +46,7 @@ internal sealed class FileReloader<T> : IDisposable
         _readFile = readFile;
         _parse = parse;
         _logger = new NonThrowingLogger(logger);
+        _time = time;
         try
         {
             _loadedContents = _lastReadContents = ReadFiles();
@@ -59,6 +61,12 @@ internal sealed class FileReloader<T> : IDisposable
     }
 
     public T Current => _current;
+
+    /// <summary>
+    /// The timestamp of the latest poll that has read other contents than the poll before it, or null if none has. Read
+    /// it in <see cref="OnPolled"/>.
+    /// </summary>
+    public long? ChangedAt { get; private set; }
 
     /// <summary>Why the changed files cannot be used, for health reports, or null if they are in use.</summary>
     public string? Problem => _error is { } error
@@ -105,12 +113,17 @@ internal sealed class FileReloader<T> : IDisposable
         try
         {
             byte[][] content = _lastReadContents = ReadFiles();
-            if (!IsSame(content, previous)) return;
+            if (!IsSame(content, previous))
+            {
+                ChangedAt = _time.GetTimestamp();
+                return;
+            }
+
             if (!IsSame(content, _loadedContents))
             {
                 _current = Parse(content);
                 _loadedContents = content;
-                IdentityLog.Reloaded(_logger, string.Join(", ", _files));
+                ReloadLog.Reloaded(_logger, string.Join(", ", _files));
             }
 
             _error = null;
@@ -134,7 +147,7 @@ internal sealed class FileReloader<T> : IDisposable
         _error = error;
         if (OnUnusable is null)
         {
-            IdentityLog.ReloadFailed(_logger, error);
+            ReloadLog.ReloadFailed(_logger, error);
             return;
         }
 
