@@ -22,13 +22,18 @@ public sealed class LocalLoadGuardTests
         error.Message.ShouldContain(nameof(GroupOptions.LoaderHandlesQueryFilters));
     }
 
+    /// <summary>An object that no instance can keep, because it has a delegate.</summary>
     private sealed class Hidden(int count)
     {
+        private readonly Func<int> _getCount = () => count;
+
         public Hidden()
             : this(0)
         {
         }
 
-        public int GetCount() => count;
+        public int GetCount() => _getCount();
+
+        public int Count { get; private set; } = count;
     }
 }

@@ -215,6 +215,7 @@ public sealed class UndeclaredGroupTests
         string[] local =
         [
             nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader), nameof(GroupOptions.IgnoreDependencies),
+            nameof(GroupOptions.MergeLoadsBy),
             nameof(GroupOptions.LoaderHandlesQueryFilters),
         ];
         GroupSettings.Compared.Select(setting => setting.Name).Concat(local)

@@ -12,6 +12,7 @@ public sealed class GroupConfigurationTests
             .ShouldBe(
             [
                 nameof(GroupOptions.Name), nameof(GroupOptions.Loader), nameof(GroupOptions.BatchLoader),
+                nameof(GroupOptions.MergeLoadsBy),
                 nameof(GroupOptions.OriginVersion), nameof(GroupOptions.IgnoreDependencies),
                 nameof(GroupOptions.LoaderHandlesQueryFilters),
             ]);
