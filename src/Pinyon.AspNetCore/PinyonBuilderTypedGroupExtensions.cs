@@ -158,7 +158,7 @@ public static class PinyonBuilderTypedGroupExtensions
     /// written object.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
-    /// <exception cref="ArgumentException">The loader has another type of key or result.</exception>
+    /// <exception cref="InvalidOperationException">The loader has another type of key or result.</exception>
     /// <example>
     /// <code>
     /// builder.AddPinyon().AddGroup&lt;int, decimal?&gt;("prices", (int id, PriceList prices) => prices.Find(id));
@@ -260,7 +260,7 @@ public static class PinyonBuilderTypedGroupExtensions
     /// written object.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
-    /// <exception cref="ArgumentException">The loader has another type of keys or result.</exception>
+    /// <exception cref="InvalidOperationException">The loader has another type of keys or result.</exception>
     [OverloadResolutionPriority(-1)]
     public static PinyonBuilder AddBatchGroup<TKey, TValue>(
         this PinyonBuilder builder,

@@ -11,7 +11,7 @@ internal sealed class LoaderBinder<TKey, TValue>(
     where TKey : notnull
 {
     /// <summary>Returns a loader of one key.</summary>
-    /// <exception cref="ArgumentException">The delegate has another type of key or result.</exception>
+    /// <exception cref="InvalidOperationException">The delegate has another type of key or result.</exception>
     public ObjectLoader<TKey, TValue> BindSingle()
     {
         if (!loader.KeyType.IsAssignableFrom(typeof(TKey)))
@@ -32,7 +32,7 @@ internal sealed class LoaderBinder<TKey, TValue>(
     }
 
     /// <summary>Returns a loader of several keys.</summary>
-    /// <exception cref="ArgumentException">The delegate has another type of keys or result.</exception>
+    /// <exception cref="InvalidOperationException">The delegate has another type of keys or result.</exception>
     public ObjectLoader<TKey, TValue> BindBatch()
     {
         bool takesArray = loader.KeyType.IsAssignableFrom(typeof(TKey[]));
@@ -76,11 +76,11 @@ internal sealed class LoaderBinder<TKey, TValue>(
     private LoadedObject<TValue> ToLoaded(TKey key, TValue value) =>
         new(value, entryOptions?.Invoke(key, value) ?? default);
 
-    private ArgumentException RefuseKey(string expected, string advice) => new(
+    private InvalidOperationException RefuseKey(string expected, string advice) => new(
         $"The loader of the group '{group}' must take {expected} as its first parameter, instead of {loader.KeyType}. "
         + advice);
 
-    private ArgumentException RefuseResult(string expected) => new(
+    private InvalidOperationException RefuseResult(string expected) => new(
         $"The loader of the group '{group}' must return a {expected}, or a task of one, instead of "
         + $"{loader.ResultType}. Change its result, or the group's type arguments.");
 }

@@ -145,7 +145,7 @@ public sealed class FirstAttemptTests
             .Message.ShouldContain("Decimal?");
 
         static void Check(Action add, string pattern) =>
-            Should.Throw<ArgumentException>(add).Message.ShouldMatch($"'trees'.*{pattern}");
+            Should.Throw<InvalidOperationException>(add).Message.ShouldMatch($"'trees'.*{pattern}");
     }
 
     [Theory]
