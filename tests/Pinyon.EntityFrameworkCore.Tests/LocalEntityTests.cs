@@ -62,15 +62,15 @@ public sealed class LocalEntityTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_change_to_an_entity_that_the_context_has_added_from_an_earlier_query_invalidates_the_value()
+    public async Task A_change_to_an_entity_in_a_cyclic_value_that_the_factory_has_not_read_invalidates_the_value()
     {
         await using SalesContext db = Open(0);
-        List<SaleLine> lines = await db.Set<SaleLine>().ToListAsync();
+        Sale sale = await db.Set<Sale>().Include(each => each.Lines).SingleAsync();
         var cache = _shop.Get<PinyonHybridCache>();
-        await cache.GetOrCreateAsync("sale", _ => ValueTask.FromResult(db.Set<Sale>().Single()));
+        await cache.GetOrCreateAsync("sale", _ => ValueTask.FromResult(sale));
         (await cache.TryGetAsync<Sale>("sale")).Value!.Lines.Count.ShouldBe(2);
 
-        lines[0].Add(1);
+        sale.Lines.First().Add(1);
         await db.SaveChangesAsync();
 
         (await cache.TryGetAsync<Sale>("sale")).Found.ShouldBeFalse();

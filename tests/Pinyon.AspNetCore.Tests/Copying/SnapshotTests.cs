@@ -374,6 +374,7 @@ public sealed class SnapshotTests
 
         public ICounter? Counter { get; init; }
 
-        public string Name => throw new InvalidOperationException($"A getter has run, with {PropertyChanged?.Method.Name}.");
+        public string Name =>
+            throw new InvalidOperationException($"A getter has run, with {PropertyChanged?.Method.Name}.");
     }
 }
