@@ -19,7 +19,7 @@ internal sealed class LocalObjectEntry<T>(LocalObject<T> held, EntryChangeToken?
         now >= Math.Max(held.RetainedUntil, ExpiresAt) || ChangeToken?.CheckRemovals() is false;
 }
 
-/// <summary>A loaded object that its JSON does not restore. Its times are on the clock by which entries expire.</summary>
+/// <summary>An object that its JSON does not restore. Its times are on the clock by which entries expire.</summary>
 /// <param name="Value">The object's snapshot.</param>
 /// <param name="RetainedUntil">The time from which no entry is expected to need the object.</param>
 internal sealed record LocalObject<T>(L1Value<T> Value, long RetainedUntil)

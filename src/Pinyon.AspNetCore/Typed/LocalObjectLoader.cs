@@ -3,7 +3,6 @@ using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
-using Pinyon.NearCaching;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Typed;
@@ -127,12 +126,13 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         // An entry that the database confirms can outlive its first time to live.
         log.ReportLocal(original.Loss);
         TimeSpan? life = loaded.Validator is null ? loaded.TimeToLive ?? group.Options.LoadedTimeToLive : null;
-        long retention = life is { Ticks: >= 0 } ? EntryLifetime.ToMilliseconds(life, 0) : EntryLifetime.MaxMilliseconds;
+        long retention =
+            life is { Ticks: >= 0 } ? EntryLifetime.ToMilliseconds(life, 0) : EntryLifetime.MaxMilliseconds;
         held = held with { Size = held.Size + (sizeof(char) * text.Length) };
         return new LocalObject<TValue>(held, RetainedUntil: _l2.EntryTime.Now + (loaded.IsStorable ? retention : 0));
     }
 
-    // A token often ends at once, when the owner invalidates the previous entry. The next read can still use the object.
+    // A token often ends at once, when the owner invalidates the previous entry. The next read can use the object.
     private void Store(in TypedRead<TKey> read, in L2Result reply, LocalObject<TValue> held, TValue? value)
     {
         if (TryStoreAsHit(read, reply, held, value) || held.LoadId is null) return;

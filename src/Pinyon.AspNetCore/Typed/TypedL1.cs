@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Pinyon.AspNetCore.L1;
 using Pinyon.FrontEnds;
@@ -7,6 +8,7 @@ namespace Pinyon.AspNetCore.Typed;
 
 /// <summary>The in-process (L1) cache of a typed group, which finds an entry by its key or by the key's text.</summary>
 /// <remarks>This is a struct, so that a hit follows no further reference.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The rule misses the Dispose of a generic struct.")]
 internal readonly struct TypedL1<TKey> : IDisposable
     where TKey : notnull
 {
@@ -40,7 +42,7 @@ internal readonly struct TypedL1<TKey> : IDisposable
         _byKey?.Admits(read.Key, read.StoredKey, needsToken) ?? _byText!.Admits(read.Text, read.StoredKey, needsToken);
 
     /// <inheritdoc cref="L1Cache{TKey}.Fill" path="/summary"/>
-    public bool Fill<TValue>(in TypedRead<TKey> read, EntryChangeToken token, in L1Value<TValue> held, long expiresAt) =>
+    public bool Fill<T>(in TypedRead<TKey> read, EntryChangeToken token, in L1Value<T> held, long expiresAt) =>
         _byKey?.Fill(read.Key, token, held, expiresAt) ?? _byText!.Fill(read.Text, token, held, expiresAt);
 
     /// <inheritdoc cref="L1Cache{TKey}.Put"/>

@@ -70,7 +70,8 @@ public sealed class MergedLoadTests
         group =>
         {
             group.MaxConcurrentLoads = 8;
-            group.MergeLoadsBy = function is "none" ? null : _ => function is "null" ? null : throw new FormatException();
+            group.MergeLoadsBy =
+                function is "none" ? null : _ => function is "null" ? null : throw new FormatException();
         });
 
     [Theory]

@@ -91,7 +91,8 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
         if (expiresInTime) return result;
 
         // A confirmation would reset the result's other times to those of the group.
-        bool isRenewable = result is { Status: LoadStatus.Found, Validator: null, TimeToIdle: null, StaleIfError: null };
+        bool isRenewable =
+            result is { Status: LoadStatus.Found, Validator: null, TimeToIdle: null, StaleIfError: null };
         long endsAt = Math.Min(dependency.ExpiresAt, GetEnd(result, now));
         string? validator =
             isRenewable && endsAt > expiresAt ? Confirmer.CreateValidator(dependency.Reads, endsAt) : result.Validator;

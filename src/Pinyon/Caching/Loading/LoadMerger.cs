@@ -11,7 +11,8 @@ namespace Pinyon.Loading;
 /// model is the group commit of databases. A flight gets its version before it joins a call, and so before the loader
 /// reads the origin.
 /// </remarks>
-internal sealed class LoadMerger(GroupOptions options, LoaderRunner runner, LoadFailureLog failures, MonotonicTime clock)
+internal sealed class LoadMerger(
+    GroupOptions options, LoaderRunner runner, LoadFailureLog failures, MonotonicTime clock)
 {
     /// <summary>The most keys of one caller in a call.</summary>
     public const int MaxKeysPerCall = 256;

@@ -1,4 +1,3 @@
-using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Values;
