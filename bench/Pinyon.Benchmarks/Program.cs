@@ -43,6 +43,12 @@ switch (args)
     case ["application", .. var settings]:
         await Pinyon.Benchmarks.Application.ApplicationInstance.ServeAsync(settings);
         return 0;
+    case ["loaders", var postgres]:
+        await Pinyon.Benchmarks.Loaders.LoaderInstance.ServeRivalsAsync(postgres);
+        return 0;
+    case ["loaders", var name, var first, var second, var postgres]:
+        await Pinyon.Benchmarks.Loaders.LoaderInstance.ServePinyonAsync(name, [first, second], postgres);
+        return 0;
 #endif
     case ["redis", var address]:
         var redis = new RedisCache(new RedisCacheOptions { Configuration = address });

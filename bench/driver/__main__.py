@@ -30,6 +30,7 @@ import http_tables
 import instructions
 import isolation
 import join
+import loaders
 import memory
 import origin
 import outages
@@ -77,6 +78,7 @@ SECTIONS = {
     "quiet": (quiet.measure, ["redis-server", "unshare", "ip"]),
     "groups": (group_calls.measure, ["go"]),
     "typed": (typed_reads.measure, []),
+    "loaders": (loaders.measure, []),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
     "join": (join.measure, []),
@@ -178,7 +180,7 @@ def require(programs):
 
 
 def build_pinyon(names, plan):
-    if set(names) <= {"groups", "typed"}:
+    if set(names) <= {"groups", "loaders", "typed"}:
         progress("Building bench/Pinyon.Benchmarks")
         builds.dotnet_build("bench/Pinyon.Benchmarks")
     elif set(names) - HTTP_SECTIONS:

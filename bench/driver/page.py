@@ -21,6 +21,7 @@ import http_tables
 import instructions
 import isolation
 import join
+import loaders
 import minimal_app
 import outages
 import page_update
@@ -731,6 +732,52 @@ def render_typed(page, data):
                [ratio_row("A read beyond L1", data["beyond"][PINYON], data["beyond"][typed_reads.NO_L1], "cpu")])
 
 
+def render_loaders(page, data):
+    page.prose(f"""
+        Two instances read rows from a local PostgreSQL through EF Core, with pooled contexts and
+        {loaders.POOL_SIZE} connections each. Their callers together read {loaders.COLD_KEYS:,} uncached rows once each,
+        with single gets. In the burst, {loaders.BURST_KEYS} callers read one row each. The processes have been warmed
+        up on other rows, which their caches may still hold. The burst has {ROUNDS} rounds, and the other cases have
+        three. The failed reads are the sum of all rounds.
+
+        Pinyon's groups have default settings and `AddEntityFrameworkCore`, and another instance owns half of the keys.
+        Its batch loader queries a list of keys, and all others query one row. Microsoft's HybridCache and FusionCache
+        use only their instance's memory, so they neither share nor invalidate entries. No row is read twice, so sharing
+        saves Pinyon no query. The queries include Pinyon's readings of PostgreSQL's counters. A result compares the
+        time with that of the rival against which Pinyon did worst.""")
+    rows = []
+    for case, caches in data["cold"].items():
+        for cache, samples in caches.items():
+            result = compare(case, caches, "time", pinyon=cache)[-1] if cache.startswith(PINYON) else ""
+            rows.append([case, cache, figure(samples, "queries", "{:,.0f}".format), figure(samples, "time"),
+                         f"{loaders.count_failed(samples):,}", result])
+    page.table(["Cold start", "Cache", "Queries", "Time", "Failed reads", "Result"], rows, text_columns=2)
+
+    possible = data["orders"][loaders.RECORD]
+    page.prose(f"""
+        Two Pinyon instances get {loaders.REQUESTS:,} seeded requests for {loaders.ORDERS} orders (Zipf, exponent 1),
+        starting with empty caches. An order is an entity with private setters, and is loaded with `Include`. Its
+        {loaders.LINES} lines refer to it. {loaders.WRITE_SHARE:.0%} of the requests change a line with `SaveChanges`,
+        and {possible["reads"]:,} are reads. The requests do not overlap, so this is no test of races.
+
+        A hit is a correct read during which neither instance has loaded an order. The possible hits are those of the
+        same data as a record that JSON restores: {possible["hits"]:,}, where an ideal shared cache has
+        {data["ideal_hits"]:,}. A read is wrong if it lacks a commit that had returned before it began. The queries are
+        those that load an order.""")
+    page.table(["Orders", "Hits ÷ possible hits", "Queries", "Wrong reads", "Failed reads"], [
+        [name, f"{counts['hits'] / possible['hits']:.2f}",
+         *(f"{counts[field]:,}" for field in ("queries", "wrong", "failed"))]
+        for name, counts in data["orders"].items()])
+
+    page.prose(f"""
+        One caller reads {loaders.HIT_ORDERS} cached orders. The first three rows are Pinyon's. MemoryCache returns one
+        shared object, whereas the other caches return a copy, because an order's list is mutable.""")
+    page.table(["A hit of an order", "CPU time", "Allocated"], [
+        [name, figure(data["hits"][name], "cpu"), figure(data["hits"][name], "allocated", size)]
+        if name in data["hits"] else [name, "not cached", ""]
+        for name in loaders.ORDER_READERS | loaders.RIVAL_ORDER_READERS])
+
+
 def gap_closed(ratios, lru, optimum):
     """Returns the share of LRU's avoidable misses that a policy avoids: the mean over the traces of their means."""
     means = []
@@ -885,6 +932,7 @@ SECTIONS = {
     "shop": ("A shop on four caches", render_shop),
     "application": ("The operations of an application", render_application),
     "dependencies": ("Automatic invalidation", render_dependencies),
+    "loaders": ("Cold starts and entities", render_loaders),
     "dump": ("Dump, load and slot migration", render_dump),
     "resp": ("The Redis protocol", render_resp),
     "instructions": ("Instructions per command", render_instructions),

@@ -11,6 +11,7 @@ import failover
 import file_tables
 import files
 import load
+import loaders
 import origin
 import resp
 import shop
@@ -83,11 +84,13 @@ class Questions(Page):
         return summary.find_rows(self.texts, section, title, label)
 
     def quote(self, section: str, title: str, labels: Iterable[str] = (), columns: int | None = None,
-              text_columns: int = 1) -> None:
+              text_columns: int = 1, has_ranges: bool = True) -> None:
         """Adds a table of the results, or only some of its rows and its first columns."""
         for header, rows in read_tables(self.texts.get(section, "")):
             if header[0] == title:
                 selected = [row[:columns] for row in rows if not labels or row[0] in labels]
+                if not has_ranges:
+                    selected = [[cell.partition(" (")[0] for cell in row] for row in selected]
                 self.table(header[:columns], selected, text_columns)
 
     def compare(self, title: str, selection: Selection) -> None:
@@ -226,6 +229,16 @@ def ask_about_applications(page: Questions) -> None:
         instance that joins or is paused, and the reads of an idle instance can take a round trip.""")
     page.quote("dependencies", "Time", ["Query, PostgreSQL", "Save, PostgreSQL"], columns=4)
     page.caption("dependencies")
+    page.heading("Cold starts and entities", level=3)
+    page.prose(f"""
+        Two instances read {loaders.COLD_KEYS:,} uncached rows from PostgreSQL with single gets. The rivals use only
+        local memory.""")
+    page.quote("loaders", "Cold start", ["32 callers", "500 callers"], columns=5, text_columns=2, has_ranges=False)
+    page.prose(f"""
+        Orders have private setters and cycles, and {loaders.WRITE_SHARE:.0%} of the requests change one. A plain record
+        defines the possible hits.""")
+    page.quote("loaders", "Orders", [loaders.TYPED, loaders.HYBRID], columns=4)
+    page.caption("loaders")
 
 
 def ask_about_failures(page: Questions) -> None:

@@ -11,6 +11,7 @@ import files
 import hot
 import http_rows
 import http_tables
+import loaders
 import origin
 import page
 import publish
@@ -60,6 +61,18 @@ def files_data(pinyon_figure):
     sizes = {str(size): rounds for size in files.SIZES}
     return {"programs": PROGRAMS, "is_cli_native": True, "first_byte": rounds, "cold": sizes, "shared": sizes,
             "clients": {files.GRPC: rounds["Pinyon"]}, "warm": {"1": sizes, "3": sizes}}
+
+
+def loaders_data():
+    """Returns a result in which the batch loader wins, the single loader loses, and HybridCache caches no entity."""
+    seconds = {loaders.BATCH: 1, loaders.SINGLE: 4, loaders.MICROSOFT: 2, loaders.FUSION: 3}
+    cold = {cache: [{"time": time, "queries": 1000 + extra, "failed": 0 if extra else 7} for extra in range(5)]
+            for cache, time in seconds.items()}
+    orders = {name: {"reads": 100, "hits": hits, "queries": 100 - hits, "wrong": 0, "failed": 0}
+              for name, hits in {loaders.TYPED: 60, loaders.HYBRID: 0, loaders.RECORD: 80}.items()}
+    cached = [loaders.TYPED, loaders.RECORD, *loaders.RIVAL_ORDER_READERS]
+    hits = dict.fromkeys(cached, [{"cpu": 1, "allocated": 2}] * 5)
+    return {"cold": dict.fromkeys(loaders.CASES, cold), "orders": orders, "ideal_hits": 81, "hits": hits}
 
 
 def sample_data(name, pinyon_seconds):
@@ -214,6 +227,16 @@ class PublishTests(unittest.TestCase):
         self.assertNotIn("Baseline", self.read())
         for label in questions.FILE_ROWS:
             self.assertEqual(len(self.read_rows(f"{label} |", MANUAL_PAGE)), 1, label)
+
+    def test_the_loaders_section_judges_each_loader_and_times_no_hit_of_an_uncached_entity(self):
+        self.write("loaders", OLD, data=loaders_data())
+
+        self.assertEqual([row.split("|")[-2].strip() for row in self.read_rows("One burst")],
+                         ["win", "**loss**", "", ""])
+        self.assertEqual(self.read_rows(loaders.HYBRID)[1], "| HybridCache, entity | not cached |  |")
+        self.assertEqual(self.read_rows("500 callers", MANUAL_PAGE)[1],
+                         "| 500 callers | Pinyon, single loader | 1,002 | 4.00 s | 7 |")
+        self.assertEqual(self.read_rows(loaders.TYPED, MANUAL_PAGE), ["| Typed group, entity | 0.75 | 40 | 0 |"])
 
     def test_saved_runs_of_the_http_section_are_combined_and_missing_rows_are_named(self):
         later = http_data(3, ["get-1mb"]) | {"programs": {"Pinyon": "0.3.0+dddd (native)"}, "failed": ["miss"]}
