@@ -737,8 +737,8 @@ def render_loaders(page, data):
         Two instances read rows from a local PostgreSQL through EF Core, with pooled contexts and
         {loaders.POOL_SIZE} connections each. Their callers together read {loaders.COLD_KEYS:,} uncached rows once each,
         with single gets. In the burst, {loaders.BURST_KEYS} callers read one row each. The processes have been warmed
-        up on other rows, which their caches may still hold. The burst has {ROUNDS} rounds, and the other cases have
-        three. The failed reads are the sum of all rounds.
+        up on other rows, which their caches may still hold. The cases other than the burst have three
+        rounds. The failed reads are the sum of all rounds.
 
         Pinyon's groups have default settings and `AddEntityFrameworkCore`, and another instance owns half of the keys.
         Its batch loader queries a list of keys, and all others query one row. Microsoft's HybridCache and FusionCache

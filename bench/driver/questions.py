@@ -62,6 +62,7 @@ REDIS_ROWS: Selection = {
 }
 APPLICATION_ROWS = ("L1 hit of the object", "L1 hit of the list", "Miss of the page", "Output cache hit",
                     "Session read", "Save with its invalidation")
+COLD_START_CASES = ("32 callers", "500 callers")
 
 
 def link(text: str, section: str) -> str:
@@ -84,13 +85,11 @@ class Questions(Page):
         return summary.find_rows(self.texts, section, title, label)
 
     def quote(self, section: str, title: str, labels: Iterable[str] = (), columns: int | None = None,
-              text_columns: int = 1, has_ranges: bool = True) -> None:
+              text_columns: int = 1) -> None:
         """Adds a table of the results, or only some of its rows and its first columns."""
         for header, rows in read_tables(self.texts.get(section, "")):
             if header[0] == title:
                 selected = [row[:columns] for row in rows if not labels or row[0] in labels]
-                if not has_ranges:
-                    selected = [[cell.partition(" (")[0] for cell in row] for row in selected]
                 self.table(header[:columns], selected, text_columns)
 
     def compare(self, title: str, selection: Selection) -> None:
@@ -229,11 +228,24 @@ def ask_about_applications(page: Questions) -> None:
         instance that joins or is paused, and the reads of an idle instance can take a round trip.""")
     page.quote("dependencies", "Time", ["Query, PostgreSQL", "Save, PostgreSQL"], columns=4)
     page.caption("dependencies")
+
+
+def format_cold_start(cells: dict[str, str]) -> str:
+    queries, time, failed = (cells[column].partition(" (")[0] for column in ("Queries", "Time", "Failed reads"))
+    return f"{queries} in {time}" if failed == "0" else f"{queries} in {time}, **{failed} failed reads**"
+
+
+def ask_about_loaders(page: Questions) -> None:
     page.heading("Cold starts and entities", level=3)
     page.prose(f"""
         Two instances read {loaders.COLD_KEYS:,} uncached rows from PostgreSQL with single gets. The rivals use only
         local memory.""")
-    page.quote("loaders", "Cold start", ["32 callers", "500 callers"], columns=5, text_columns=2, has_ranges=False)
+    rows: dict[str, list[str]] = {}
+    for case in COLD_START_CASES:
+        for cells in page.find("loaders", "Cold start", case):
+            rows.setdefault(cells["Cache"], []).append(format_cold_start(cells))
+    if rows:
+        page.table(["Queries", *COLD_START_CASES], [[cache, *figures] for cache, figures in rows.items()])
     page.prose(f"""
         Orders have private setters and cycles, and {loaders.WRITE_SHARE:.0%} of the requests change one. A plain record
         defines the possible hits.""")
@@ -293,7 +305,7 @@ def render(texts: dict[str, str], machines: dict[str, str]) -> str:
         All processes, including the load generator, share one small machine and communicate over loopback. Compare
         figures only within one row or test, and measure on your own hardware before you plan capacity.""")
     for ask in (ask_about_http, ask_about_origins, ask_about_groups, ask_about_redis, ask_about_applications,
-                ask_about_failures):
+                ask_about_loaders, ask_about_failures):
         ask(page)
     describe_method(page, machines)
     return "\n\n".join(page.blocks) + "\n"

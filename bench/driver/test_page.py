@@ -234,8 +234,8 @@ class PublishTests(unittest.TestCase):
         self.assertEqual([row.split("|")[-2].strip() for row in self.read_rows("One burst")],
                          ["win", "**loss**", "", ""])
         self.assertEqual(self.read_rows(loaders.HYBRID)[1], "| HybridCache, entity | not cached |  |")
-        self.assertEqual(self.read_rows("500 callers", MANUAL_PAGE)[1],
-                         "| 500 callers | Pinyon, single loader | 1,002 | 4.00 s | 7 |")
+        self.assertEqual(self.read_rows(loaders.SINGLE, MANUAL_PAGE),
+                         ["| Pinyon, single loader |" + " 1,002 in 4.00 s, **7 failed reads** |" * 2])
         self.assertEqual(self.read_rows(loaders.TYPED, MANUAL_PAGE), ["| Typed group, entity | 0.75 | 40 | 0 |"])
 
     def test_saved_runs_of_the_http_section_are_combined_and_missing_rows_are_named(self):
