@@ -74,33 +74,35 @@ public sealed class PurgeTests
     {
         public ICacheGroup Untyped => inner.Untyped;
 
-        public ValueTask<string?> GetAsync(int key, CancellationToken cancellationToken) =>
+        public ValueTask<string?> GetAsync(int key, CancellationToken cancellationToken = default) =>
             inner.GetAsync(key, cancellationToken);
 
-        public ValueTask<string?> GetIfPresentAsync(int key, CancellationToken cancellationToken) =>
+        public ValueTask<string?> GetIfPresentAsync(int key, CancellationToken cancellationToken = default) =>
             inner.GetIfPresentAsync(key, cancellationToken);
 
         public ValueTask<IReadOnlyList<TypedGetResult<int, string>>> GetManyAsync(
-            IReadOnlyList<int> keys, CancellationToken cancellationToken) =>
+            IReadOnlyList<int> keys, CancellationToken cancellationToken = default) =>
             inner.GetManyAsync(keys, cancellationToken);
 
         public ValueTask SetAsync(
-            int key, string value, TypedEntryOptions options, CancellationToken cancellationToken) =>
-            inner.SetAsync(key, value, options, cancellationToken);
+            int key,
+            string value,
+            TypedEntryOptions options = default,
+            CancellationToken cancellationToken = default) => inner.SetAsync(key, value, options, cancellationToken);
 
         public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
             IEnumerable<KeyValuePair<int, string>> values,
-            TypedEntryOptions options,
-            CancellationToken cancellationToken) => inner.SetManyAsync(values, options, cancellationToken);
+            TypedEntryOptions options = default,
+            CancellationToken cancellationToken = default) => inner.SetManyAsync(values, options, cancellationToken);
 
-        public ValueTask<bool> RemoveAsync(int key, CancellationToken cancellationToken) =>
+        public ValueTask<bool> RemoveAsync(int key, CancellationToken cancellationToken = default) =>
             inner.RemoveAsync(key, cancellationToken);
 
         public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
-            IReadOnlyList<int> keys, CancellationToken cancellationToken) =>
+            IReadOnlyList<int> keys, CancellationToken cancellationToken = default) =>
             inner.RemoveManyAsync(keys, cancellationToken);
 
-        public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken) =>
+        public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
             inner.RemoveByTagAsync(tag, cancellationToken);
     }
 }
