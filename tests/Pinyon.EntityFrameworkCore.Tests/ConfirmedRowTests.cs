@@ -82,6 +82,24 @@ public sealed class ConfirmedRowTests(PostgresServer postgres) : IClassFixture<P
         (await CountLoadsAsync(shop, expectedCents: 0)).ShouldBe(first);
     }
 
+    // The removal's version lies between those of the load and of the renewal, as after a partition.
+    [Fact]
+    public async Task A_removal_that_an_owner_has_missed_ends_the_renewals()
+    {
+        await using Shop shop = await StartAsync(group => group.TimeToLive = Timeout.InfiniteTimeSpan);
+        int first = await CountLoadsAsync(shop, expectedCents: 0);
+        CacheGroup[] groups = [.. Groups.SelectMany(name => shop.Instances.Select(
+            host => host.Services.GetRequiredService<PinyonNode>().GetGroup(name)))];
+        ulong missed = groups.Max(group => group.Api.L2.NextVersion());
+        await AgeAsync(shop, seconds: 20);
+        (await CountLoadsAsync(shop, expectedCents: 0)).ShouldBe(0);
+
+        foreach (CacheGroup group in groups) group.Api.L2.Watermarks.Raise(missed, otherTags: 0, tags: []);
+        await AgeAsync(shop, seconds: 20);
+
+        (await CountLoadsAsync(shop, expectedCents: 0)).ShouldBe(first);
+    }
+
     private static CacheGroup GetBytes(Shop shop, int instance) => shop.Get<PinyonNode>(instance).GetGroup("bytes");
 
     private static ITypedGroup<int, T> GetGroup<T>(Shop shop, string name, int instance) =>

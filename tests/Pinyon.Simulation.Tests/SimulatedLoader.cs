@@ -19,6 +19,8 @@ internal sealed class SimulatedLoader(
 
     private const int LargeValueBytes = 100 << 10;
 
+    private readonly Moment _createdAt = origin.MergesLoads ? history.Now() : default;
+
     /// <summary>Makes this loader the loader of a group.</summary>
     public void AddTo(GroupOptions group)
     {
@@ -53,6 +55,9 @@ internal sealed class SimulatedLoader(
             Start = history.Now(),
             End = default,
         };
+
+        // A queued load takes effect when it is requested, which is at an unknown moment before its loader starts.
+        if (origin.MergesLoads) load = load with { Start = _createdAt, DisputedUntil = load.Start.Order };
         if (origin.ChangesWithUpgrades) world.Origins.RecordLoad(load.Value!.Value, process.Protocol);
         double mood = world.Random.NextDouble();
         bool throws = mood < origin.Throws;

@@ -65,9 +65,6 @@ internal sealed class L1Cache<TKey> : L1Budget.IEvictable, IDisposable
 
     public int Count => _table.Count;
 
-    /// <summary>The size of the largest entry that is stored, or 0 if the cache is disabled.</summary>
-    public long MaxEntrySize => CanStore(size: 0) ? _budget.MaxEntrySize : 0;
-
     /// <summary>Receives the evicted keys, which the caller can report outside of any lock, or is null.</summary>
     public ConcurrentQueue<TKey>? EvictedKeys { get; init; }
 

@@ -71,6 +71,9 @@ internal readonly record struct L1Value<T>(T Value, long Size)
         }
     }
 
+    /// <summary>Returns the value for one caller, copying it if the type is mutable.</summary>
+    public T Read() => Copier is null ? Value : Copier.Copy(Value);
+
     /// <summary>Gets the value for one caller, copying it if the type is mutable.</summary>
     /// <returns>False if making the copy threw an exception.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

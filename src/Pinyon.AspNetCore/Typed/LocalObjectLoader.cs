@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.Loading;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Typed;
@@ -19,10 +19,9 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
     where TKey : notnull
 {
     private readonly L2Cache _l2 = group.L2;
-    private readonly ConcurrentDictionary<string, Task> _running = new(StringComparer.Ordinal);
 
-    /// <summary>Whether the last object could not be kept, so that waiting for another caller's is useless.</summary>
-    private volatile bool _hasFailedToKeep;
+    // This instance's loads by the ID of their entry. A result says whether the load's caller has cancelled.
+    private readonly ConcurrentDictionary<string, Task<bool>> _running = new(StringComparer.Ordinal);
 
     /// <summary>Keeps the object of a load that is about to become the key's entry.</summary>
     public void OnLoaded(CacheKey key, LoadResult loaded)
@@ -55,47 +54,71 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
     public async ValueTask<(TValue? Value, LoadResult? Other)> LoadAsync(
         TypedRead<TKey> read, L2Result reply, CancellationToken cancellationToken)
     {
-        // 1. Wait for another caller's load of the key. A loader does not wait, because that load may wait for it.
-        var own = new TaskCompletionSource();
-        bool isShared = reply.ChangeToken is not null && !_hasFailedToKeep && !_l2.Unshared.IsInLoader;
-        if (isShared && _running.GetOrAdd(read.Text, own.Task) is var running && running != own.Task)
+        // A loader does not wait for another caller's load, which may wait for that loader.
+        string? loadId = reply.Entry?.ContentType;
+        bool isShared = reply.ChangeToken is not null && !_l2.Unshared.IsInLoader;
+        if (!isShared || !UnsharedObject.IsLoadId(loadId)) return await RunLoaderAsync(read, reply, cancellationToken);
+
+        var own = new TaskCompletionSource<bool>();
+        while (_running.GetOrAdd(loadId, own.Task) is var running && running != own.Task)
         {
             await running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _l2.TimeProvider, cancellationToken);
             await IoThread.LeaveAsync(); // Leave the other caller's thread.
             if (TryRead(read, reply, out TValue? kept) || l1.Read(read.Key, out kept) is not null) return (kept, null);
+
+            bool wasCancelled = await running;
+            if (!wasCancelled) break;
         }
 
         try
         {
-            // 2. Load the object, unless the database confirms the one that has expired.
-            LocalObject<TValue>? known = Find(read, reply);
-            LoadResult loaded =
-                await _l2.Unshared.LoadAsync(read.StoredKey, known?.Validator, read.Batch, cancellationToken);
-            if (loaded.Status is LoadStatus.NotModified)
-            {
-                TValue copy = known!.Value.Copier is { } copier ? copier.Copy(known.Value.Value) : known.Value.Value;
-                Store(read, reply, known with { ExpiresAt = GetEnd(read, loaded) }, copy);
-                return (copy, null);
-            }
-
-            if (loaded.Original is not UnsharedObject<TValue> original) return (default, loaded);
-
-            // 3. Keep it under the entry's token. Every instance hears of every removal, so the token can watch
-            //    further tags. A later token would not know about their earlier removals.
-            if (Hold(original, loaded, read.Text) is { } held && loaded.IsStorable && reply.ChangeToken is { } token)
-            {
-                string? loadId = token.AddTags(loaded.Tags) ? null : reply.Entry?.ContentType;
-                held = held with { LoadId = loadId, ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator };
-                Store(read, reply, held, original.Value);
-            }
-
-            return original.IsConsumed ? throw new NotSupportedException(original.Loss) : (original.Value, null);
+            return await RunLoaderAsync(read, reply, cancellationToken);
         }
         finally
         {
-            _running.TryRemove(new(read.Text, own.Task));
-            own.SetResult();
+            _running.TryRemove(new(loadId, own.Task));
+            own.SetResult(cancellationToken.IsCancellationRequested);
         }
+    }
+
+    private async ValueTask<(TValue? Value, LoadResult? Other)> RunLoaderAsync(
+        TypedRead<TKey> read, L2Result reply, CancellationToken cancellationToken)
+    {
+        // 1. Load the object, unless the database confirms the one that has expired.
+        LocalObject<TValue>? known = Find(read, reply);
+        var load = new UnsharedLoad(read.StoredKey)
+        {
+            Validator = known?.Validator,
+            MayMerge = UnsharedObject.IsLoadId(reply.Entry?.ContentType),
+            Batch = read.Batch,
+        };
+        LoadResult loaded = await _l2.Unshared.LoadAsync(load, cancellationToken);
+        if (loaded.Status is LoadStatus.NotModified)
+        {
+            TValue confirmed = known!.Value.Read();
+            Store(read, reply, known with { ExpiresAt = GetEnd(read, loaded) }, confirmed);
+            return (confirmed, null);
+        }
+
+        // 2. The caller gets an object without a snapshot as it is, so no other caller may have a part of it.
+        if (loaded.Original is not UnsharedObject<TValue> original) return (default, loaded);
+        if (Hold(original, loaded, read.Text) is not { } held)
+        {
+            if (load.MayMerge) return await RunLoaderAsync(read, reply: default, cancellationToken);
+            return original.IsConsumed ? throw new NotSupportedException(original.Loss) : (original.Value, null);
+        }
+
+        // 3. Keep the snapshot under the entry's token. Every instance hears of every removal, so the token can watch
+        //    further tags. A later token would not know about their earlier removals.
+        TValue copy = held.Value.Read();
+        if (loaded.IsStorable && reply.ChangeToken is { } token)
+        {
+            string? loadId = token.AddTags(loaded.Tags) ? null : reply.Entry?.ContentType;
+            held = held with { LoadId = loadId, ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator };
+            Store(read, reply, held, copy);
+        }
+
+        return (copy, null);
     }
 
     private static long GetEnd(in TypedRead<TKey> read, LoadResult loaded) =>
@@ -108,23 +131,13 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
             ? known
             : null;
 
-    // Takes a snapshot, so that the caller may modify the original.
     private LocalObject<TValue>? Hold(UnsharedObject<TValue> original, LoadResult loaded, string text)
     {
-        L1Value<TValue> held = default;
-        string? obstacle = null;
-        bool isHeld = l1.MaxEntrySize > 0
-            && !original.IsConsumed
-            && L1Value<TValue>.TryHoldLocal(original.Value, l1.MaxEntrySize, out held, out obstacle);
-        _hasFailedToKeep = !isHeld || !loaded.IsStorable;
-        if (!isHeld)
-        {
-            log.ReportLoss($"{original.Loss} {obstacle}".TrimEnd());
-            return null;
-        }
+        if (original.Snapshot is not null && l1.IsEnabled) log.ReportLocal(original.Loss);
+        else log.ReportLoss(original.Loss);
+        if (original.Snapshot is not { } held) return null;
 
         // An entry that the database confirms can outlive its first time to live.
-        log.ReportLocal(original.Loss);
         TimeSpan? life = loaded.Validator is null ? loaded.TimeToLive ?? group.Options.LoadedTimeToLive : null;
         long retention =
             life is { Ticks: >= 0 } ? EntryLifetime.ToMilliseconds(life, 0) : EntryLifetime.MaxMilliseconds;

@@ -90,6 +90,7 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
             return new TypedLoader<TKey, TValue>(services, GetKeyFormat(services), load)
             {
                 EntryOptions = EntryOptions,
+                GetBudget = () => services.GetRequiredKeyedService<L1Budget>(_builder.Options.Name),
             };
         });
         _builder.Options.Configure<IServiceProvider>((options, services) =>
@@ -98,7 +99,7 @@ internal sealed class TypedGroupRegistrar<TKey, TValue>
             GroupOptions group = options.GetOrAddGroup(_name);
             group.Loader = loadsBatches ? null : loader.LoadAsync;
             group.BatchLoader = loadsBatches ? loader.LoadManyAsync : null;
-            group.MergeLoadsBy = loadsBatches ? GetKeyFormat(services).MergeLoadsBy : null;
+            group.DefaultMergeLoadsBy = loadsBatches ? GetKeyFormat(services).MergeLoadsBy : null;
             group.LoadsFromDatabase = usesDatabase;
         });
         return Add(configure);

@@ -26,8 +26,7 @@ internal readonly struct TypedL1<TKey> : IDisposable
         else _byKey = new(group, budget) { ReportsShortage = true };
     }
 
-    /// <inheritdoc cref="L1Cache{TKey}.MaxEntrySize"/>
-    public long MaxEntrySize => _byKey?.MaxEntrySize ?? _byText!.MaxEntrySize;
+    public bool IsEnabled => _byKey?.CanStore(size: 0) ?? _byText!.CanStore(size: 0);
 
     /// <inheritdoc cref="L1Cache{TKey}.Read"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Hybrid.Freshness;
+using Pinyon.AspNetCore.L1;
 using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Typed;
@@ -18,6 +19,9 @@ internal sealed class TypedLoader<TKey, TValue>(
     /// <summary>Returns the lifetime and the tags of an object, or is null if the group has no such function.</summary>
     public Func<TKey, TValue, TypedEntryOptions>? EntryOptions { get; init; }
 
+    /// <summary>Returns the budget of L1, which limits the snapshot of an object.</summary>
+    public required Func<L1Budget> GetBudget { private get; init; }
+
     // Resolved on first use, because it needs the node's options, of which this loader is a part.
     private ValueCodec<TValue> Codec => field ??= services.GetRequiredService<ValueCodecProvider>().GetCodec<TValue>();
 
@@ -30,21 +34,26 @@ internal sealed class TypedLoader<TKey, TValue>(
         IReadOnlyList<CacheKey> keys, LoadContext context, CancellationToken cancellationToken)
     {
         LoadResult[] results = [.. keys.Select(static _ => LoadResult.NotFound)];
-        OrderedDictionary<int, TKey> valid = [];
+        List<(int Index, TKey Key)> waiting = [];
         for (int i = 0; i < keys.Count; i++)
         {
-            if (keyFormat.TryParse(keys[i].ToString(), out TKey? key)) valid.Add(i, key);
+            if (keyFormat.TryParse(keys[i].ToString(), out TKey? key)) waiting.Add((i, key));
         }
 
-        if (valid.Count == 0) return results;
-        try
+        // A dictionary of results cannot tell equal keys apart, such as two offsets of one instant.
+        while (waiting.Count > 0)
         {
-            LoadResult[] loaded = await RunAsync([.. valid.Values], cancellationToken);
-            foreach ((int index, LoadResult result) in valid.Keys.Zip(loaded)) results[index] = result;
-        }
-        catch (Exception error)
-        {
-            foreach (int index in valid.Keys) results[index] = ToFailure(error);
+            (int Index, TKey Key)[] call = [.. waiting.DistinctBy(static each => each.Key)];
+            waiting = call.Length == waiting.Count ? [] : [.. waiting.Except(call)];
+            try
+            {
+                LoadResult[] loaded = await RunAsync([.. call.Select(static each => each.Key)], cancellationToken);
+                for (int i = 0; i < call.Length; i++) results[call[i].Index] = loaded[i];
+            }
+            catch (Exception error)
+            {
+                foreach ((int index, _) in call) results[index] = ToFailure(error);
+            }
         }
 
         return results;
@@ -97,11 +106,20 @@ internal sealed class TypedLoader<TKey, TValue>(
             return LoadResult.Found(bytes) with { Flags = Codec.TypeId, ContentType = Codec.Shape.LoadedMediaType };
         }
 
+        // The objects of one call can have common parts, so no caller may have one before all snapshots are taken.
+        var original = new UnsharedObject<TValue>(value, loss, copy.IsOriginalConsumed);
+        if (!original.IsConsumed && GetBudget().MaxEntrySize is > 0 and var maxBytes)
+        {
+            original = L1Value<TValue>.TryHoldLocal(value, maxBytes, out L1Value<TValue> held, out string? obstacle)
+                ? original with { Snapshot = held }
+                : original with { Loss = $"{obstacle} {loss}" };
+        }
+
         return LoadResult.Found(bytes) with
         {
             Flags = TypeIdentifier.Unreadable,
-            ContentType = UnsharedObject.CreateLoadId(),
-            Original = new UnsharedObject<TValue>(value, loss, copy.IsOriginalConsumed),
+            ContentType = original.Snapshot is null ? Codec.Shape.LoadedMediaType : UnsharedObject.CreateLoadId(),
+            Original = original,
         };
     }
 

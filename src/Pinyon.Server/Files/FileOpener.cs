@@ -74,8 +74,7 @@ internal sealed class FileOpener(PinyonNode node, ServerGroups groups, TimeProvi
         if (file?.Source != IFileOrigin.HashSource(origin.Loader.Identity, read.Key))
         {
             if (!read.Load) return null;
-            LoadResult own =
-                await group.Api.L2.Unshared.LoadAsync(read.Key, validator: null, batch: null, cancellationToken);
+            LoadResult own = await group.Api.L2.Unshared.LoadAsync(new(read.Key), cancellationToken);
             if (own.Status is not LoadStatus.Found) return null;
 
             var status = new CacheStatus(own.IsPrivate ? CacheStatusKind.Private : CacheStatusKind.Uncacheable);

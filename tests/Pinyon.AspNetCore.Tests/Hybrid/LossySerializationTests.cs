@@ -38,7 +38,7 @@ public sealed partial class LossySerializationTests
         more: pinyon => _ = isGenerated ? pinyon.AddJsonContext(Generated.Default) : pinyon);
 
     [Fact]
-    public void A_typed_group_returns_lossy_types_uncached_and_logs_the_fix()
+    public void A_typed_group_keeps_lossy_types_in_each_instance_and_logs_the_fix()
     {
         using var log = new FakeLoggerProvider();
         Trio.Run(
@@ -47,7 +47,7 @@ public sealed partial class LossySerializationTests
                 foreach (ITypedGroup<Account> accounts in trio.Nodes.Select(node => node.Get<ITypedGroup<Account>>()))
                 {
                     (await accounts.GetAsync("a"))!.Balance.ShouldBe(5);
-                    (await accounts.GetIfPresentAsync("a")).ShouldBeNull();
+                    (await accounts.GetIfPresentAsync("a"))!.Balance.ShouldBe(5);
                     await Assert.ThrowsAsync<NotSupportedException>(
                         () => accounts.SetAsync("b", Account.Of(5)).AsTask());
                 }

@@ -159,6 +159,53 @@ public sealed class LocalObjectTests
         _calls.Count.ShouldBeLessThanOrEqualTo(8);
     });
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Callers_share_no_part_of_the_objects_of_one_call(bool hasDelegate) => Run(inClients: false, async () =>
+    {
+        Dictionary<int, List<int>> customersByCall = [];
+        _create = id =>
+        {
+            customersByCall.TryAdd(_calls.Count, []);
+            return new Order(id) { Customer = customersByCall[_calls.Count], OnPaid = hasDelegate ? () => { } : null };
+        };
+
+        for (int round = 0; round < 2; round++)
+        {
+            await Task.WhenAll(Enumerable.Range(0, 100).Select(async id =>
+            {
+                Order order = (await Orders(0).GetAsync(id, Cancellation)).ShouldNotBeNull();
+                order.Customer.ShouldBeEmpty();
+                order.Customer.Add(id);
+            }));
+        }
+
+        _calls.ShouldContain(call => call.Ids.Length > 1);
+    });
+
+    [Fact]
+    public void One_waiting_caller_takes_over_from_a_caller_that_cancels() => Run(inClients: false, async () =>
+    {
+        int other = await LoadElsewhereAsync();
+        _afterQuery = _ => PassAsync(100);
+        using var impatient = new CancellationTokenSource(TimeSpan.FromMilliseconds(50), _cluster.Time);
+        Task first = Orders(other).GetAsync(1, impatient.Token).AsTask();
+        await PassAsync(20);
+
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => GetAsync(other)));
+
+        (first.IsCanceled, _calls.Count).ShouldBe((true, 3));
+    });
+
+    [Fact]
+    public void A_repeated_key_of_a_batch_is_not_twice_in_a_call() => Run(inClients: false, async () =>
+    {
+        _create = id => new Order(id) { OnPaid = () => { } };
+
+        (await Orders(0).GetManyAsync([1, 2, 1], Cancellation)).Select(each => each.Value!.Id).ShouldBe([1, 2, 1]);
+    });
+
     [Fact]
     public void A_value_with_a_delegate_is_returned_but_not_kept() => Run(inClients: false, async () =>
     {
@@ -273,6 +320,8 @@ public sealed class LocalObjectTests
         public int Revision { get; private set; }
 
         public List<Line> Lines { get; } = [];
+
+        public List<int> Customer { get; init; } = [];
 
         [System.Text.Json.Serialization.JsonIgnore]
         public Action? OnPaid { get; init; }

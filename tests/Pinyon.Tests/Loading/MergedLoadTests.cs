@@ -184,6 +184,23 @@ public sealed class MergedLoadTests
         _calls.Sum(call => call.Keys.Length).ShouldBeLessThanOrEqualTo(inClients ? 160 : 80);
     });
 
+    [Fact]
+    public void Overlapping_nested_batches_let_their_keys_be_stored() => Run(inClients: false, async () =>
+    {
+        string[] parents = CreateKeys(10);
+        _load = (instance, key) => parents.Contains(key) ? Task.CompletedTask : GetManyAsync(instance, parents);
+        List<Task> reads = [];
+
+        for (int child = 0; child < 40; child++)
+        {
+            reads.Add(GetAsync(0, $"child{child}:0"));
+            await PassAsync(10);
+        }
+
+        await Task.WhenAll(reads);
+        _calls.Count(call => call.Keys.Contains(parents[0])).ShouldBeLessThanOrEqualTo(3);
+    });
+
     private static string[] CreateKeys(int count, int tenants = 1) =>
         [.. Enumerable.Range(0, count).Select(i => $"t{i % tenants}:{i}")];
 

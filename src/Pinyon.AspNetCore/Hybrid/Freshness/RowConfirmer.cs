@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Runtime.InteropServices;
+using Pinyon.Entries;
 
 namespace Pinyon.AspNetCore.Hybrid.Freshness;
 
@@ -9,13 +10,16 @@ namespace Pinyon.AspNetCore.Hybrid.Freshness;
 /// <remarks>
 /// The entry's validator has the end of that lifetime, and the stamps of its queries. The end is a time on this
 /// process's clock, so another owner loads the key again. A removal ends the entry together with its validator.
+/// One that this node has missed can be older than a renewed entry's version, so it ends all validators instead.
 /// </remarks>
-internal sealed class RowConfirmer(FreshnessRule freshness)
+internal sealed class RowConfirmer(FreshnessRule freshness, InvalidationWatermarks watermarks)
 {
     /// <summary>The most tables whose stamps fit into a validator.</summary>
     private const int MaxStamps = 20;
 
-    private readonly string _prefix = $"{LoadResult.LocalValidatorPrefix}{Guid.NewGuid():N}:";
+    private readonly Guid _id = Guid.NewGuid();
+
+    private string Prefix => $"{LoadResult.LocalValidatorPrefix}{_id:N}:{watermarks.MissedCount}:";
 
     /// <summary>Returns the validator of a value, or null if its reads can never be confirmed.</summary>
     /// <param name="reads">The value's queries.</param>
@@ -25,15 +29,16 @@ internal sealed class RowConfirmer(FreshnessRule freshness)
         if (reads is not { Stamps.Length: > 0 and <= MaxStamps }) return null;
 
         long[] numbers = [endsAt, .. reads.Stamps.SelectMany(static each => new[] { (long)each.Table, each.Position })];
-        return _prefix + Base64Url.EncodeToString(MemoryMarshal.AsBytes(numbers.AsSpan()));
+        return Prefix + Base64Url.EncodeToString(MemoryMarshal.AsBytes(numbers.AsSpan()));
     }
 
     /// <inheritdoc cref="GroupOptions.ConfirmValue"/>
     public async Task<LoadResult?> ConfirmAsync(string? validator)
     {
-        if (validator is null || !validator.StartsWith(_prefix, StringComparison.Ordinal)) return null;
+        string prefix = Prefix;
+        if (validator is null || !validator.StartsWith(prefix, StringComparison.Ordinal)) return null;
 
-        byte[] bytes = Base64Url.DecodeFromChars(validator.AsSpan(_prefix.Length));
+        byte[] bytes = Base64Url.DecodeFromChars(validator.AsSpan(prefix.Length));
         long[] numbers = MemoryMarshal.Cast<byte, long>(bytes).ToArray();
         long endsAt = numbers[0];
         if (endsAt <= freshness.Clock.Now) return null;

@@ -35,7 +35,8 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
 
     private FreshnessRule Freshness => field ??= FreshnessRule.Create(services, Group.Api.L2.EntryTime);
 
-    private RowConfirmer Confirmer => LazyInitializer.EnsureInitialized(ref field, () => new RowConfirmer(Freshness));
+    private RowConfirmer Confirmer =>
+        LazyInitializer.EnsureInitialized(ref field, () => new RowConfirmer(Freshness, Group.Api.L2.Watermarks));
 
     public CacheLoader Wrap(CacheLoader loader) => async (key, context, cancellationToken) =>
     {

@@ -34,6 +34,7 @@ public sealed class GroupOptions
 
     private int? _replicaCount;
     private int? _maxConcurrentLoads;
+    private bool _isMergingChosen;
 
     /// <summary>The name of the group, 1 to 255 characters. It identifies the group on all members.</summary>
     public required string Name { get; set; }
@@ -56,10 +57,18 @@ public sealed class GroupOptions
     /// key whose partition is null shares a call only with such keys of the same batch. The function must not block.
     /// </summary>
     /// <remarks>
-    /// The default is null, so that no loads merge. <c>AddBatchGroup</c> sets a function if its keys are integers,
-    /// GUIDs, enums, dates or tuples. The partition of a tuple consists of all its parts but the last.
+    /// The default is null, so that no loads merge. With <c>AddBatchGroup</c>, it is a function for keys that are
+    /// integers, GUIDs, enums, dates or tuples. The partition of a tuple consists of all its parts but the last.
     /// </remarks>
-    public Func<CacheKey, string?>? MergeLoadsBy { get; set; }
+    public Func<CacheKey, string?>? MergeLoadsBy
+    {
+        get => _isMergingChosen ? field : DefaultMergeLoadsBy;
+        set
+        {
+            field = value;
+            _isMergingChosen = true;
+        }
+    }
 
     /// <summary>
     /// Any text that identifies the loader's source and format, such as <c>v2</c>. A value that was loaded under
@@ -323,6 +332,9 @@ public sealed class GroupOptions
 
     /// <summary>The <see cref="NearCacheMinReadsPerSecond"/> if the application has set it, or else null.</summary>
     internal double? ExplicitMinReads { get; set; }
+
+    /// <summary>The <see cref="MergeLoadsBy"/> that suits the keys, unless the application sets that.</summary>
+    internal Func<CacheKey, string?>? DefaultMergeLoadsBy { get; set; }
 
     /// <summary>Whether each load is known to need a connection to a database.</summary>
     internal bool LoadsFromDatabase { get; set; }

@@ -56,6 +56,7 @@ internal sealed class InvalidationWatermarks
     private long _mergedCount;
     private long _raiseCount;
     private long _clearCount;
+    private long _missedCount;
 
     /// <summary>
     /// The lowest watermark of a tag or prefix that was raised after <see cref="BeginForgetting"/>, or the highest
@@ -101,6 +102,9 @@ internal sealed class InvalidationWatermarks
 
     /// <summary>The part of <see cref="RaiseCount"/> that concerns all entries of the group.</summary>
     public long ClearCount => Volatile.Read(ref _clearCount);
+
+    /// <summary>Counts the calls of <see cref="Raise"/>, which brings the removals that this node has missed.</summary>
+    public long MissedCount => Volatile.Read(ref _missedCount);
 
     /// <summary>
     /// The expiration watermark: entries up to this version stay in the store, but L1 caches treat them as expired. It
@@ -232,6 +236,7 @@ internal sealed class InvalidationWatermarks
     /// <param name="tags">The other member's tag watermarks, as pairs of tag hash and version.</param>
     public void Raise(ulong group, ulong otherTags, IEnumerable<KeyValuePair<ulong, ulong>> tags)
     {
+        Interlocked.Increment(ref _missedCount);
         using (_lock.Enter())
         {
             if (otherTags > _otherTags) _lowestRecent = Math.Min(_lowestRecent, otherTags);

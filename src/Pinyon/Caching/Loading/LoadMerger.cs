@@ -91,9 +91,10 @@ internal sealed class LoadMerger(
         {
             LoadResult[] own = results[offset..(offset += request.Flights.Count)];
             bool hasFailed = Array.Exists(own, static each => each.Status is LoadStatus.Failed or LoadStatus.TimedOut);
-            if (hasFailed && call.Requests.Count > 1 && !runner.IsStopped)
+            bool isAwaited = request.Flights.Any(static flight => flight.WaiterCount > 0) && !runner.IsStopped;
+            if (hasFailed && call.Requests.Count > 1 && isAwaited)
             {
-                TimeSpan? deadline = request.Deadline + (clock.PreciseNow - request.CreatedAt);
+                TimeSpan? deadline = call.Deadline + (clock.PreciseNow - request.CreatedAt);
                 runner.Start(runner.Create(request with { Deadline = deadline }, Complete));
             }
             else

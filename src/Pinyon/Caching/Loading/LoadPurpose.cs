@@ -6,6 +6,9 @@ internal enum LoadPurpose
     /// <summary>A caller is waiting for the result.</summary>
     Read,
 
+    /// <summary>A caller is waiting for a result that must have no part in common with another caller's.</summary>
+    PrivateRead,
+
     /// <summary>A loader of the same group is waiting for the result, and will lend its permit.</summary>
     NestedRead,
 

@@ -73,8 +73,8 @@ internal sealed class LoaderInvocation
     }
 
     /// <summary>
-    /// Is invoked before this call starts or completes, and must end the calls of <see cref="TryAdd"/>. Null if the
-    /// call has only its first request.
+    /// Is invoked before this call starts or completes, and must prevent further calls of <see cref="TryAdd"/>. Null
+    /// if the call has only its first request.
     /// </summary>
     public Action<LoaderInvocation>? OnClosing { private get; init; }
 
@@ -93,6 +93,9 @@ internal sealed class LoaderInvocation
 
     /// <summary>The monotonic time at which this call left the queue, if it <see cref="HasStarted"/>.</summary>
     public TimeSpan StartedAt => _permit.GrantedAt;
+
+    /// <inheritdoc cref="LoadPermitRequest.Deadline"/>
+    public TimeSpan? Deadline => _permit.Deadline;
 
     /// <summary>The time by which <see cref="RestartTimeout"/> has postponed the end of the load timeout.</summary>
     public TimeSpan Extension { get; private set; }

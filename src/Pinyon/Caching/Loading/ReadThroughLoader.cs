@@ -44,7 +44,8 @@ internal sealed class ReadThroughLoader(
     // Their second load began after they arrived, so they take its result whatever is removed meanwhile.
     //
     // A loader that reads its own group joins only a call with a single key. A call with other keys may be its own, or
-    // may wait for its own. The read therefore detaches such a flight, and replaces it.
+    // may wait for its own. The read loads such a key again. If it has only that key, its flight replaces the other,
+    // so that further reads can join it.
 
     /// <summary>
     /// The number of queued background refreshes at which no more are added. No caller waits for a refresh, so a slow
@@ -265,7 +266,7 @@ internal sealed class ReadThroughLoader(
             //    one.
             foreach (FlightWaiter waiter in waiters)
             {
-                JoinOrStart(waiter, started);
+                JoinOrStart(waiter, started, isAlone: waiters.Length == 1);
                 if (waiter.Outcome is FoundLoad { IsRefreshDue: true }) Refresh(waiter.Key);
                 if (waiter.Outcome is not null) continue;
 
@@ -297,7 +298,7 @@ internal sealed class ReadThroughLoader(
         if (unresolved.Length > 0) await ResolveAsync(unresolved, wait);
     }
 
-    private void JoinOrStart(FlightWaiter waiter, List<Flight> started)
+    private void JoinOrStart(FlightWaiter waiter, List<Flight> started, bool isAlone)
     {
         CacheKey key = waiter.Key;
         Flight? previous = waiter.Flight;
@@ -315,8 +316,8 @@ internal sealed class ReadThroughLoader(
             }
 
             Flight? running = flights.FindLocked(key);
-            bool replaces = running is not null && MayWaitFor(running, waiter) && !started.Contains(running);
-            bool joins = running is not null && !isPrivate && !replaces;
+            bool mayDeadlock = running is not null && MayWaitFor(running, waiter) && !started.Contains(running);
+            bool joins = running is not null && !isPrivate && !mayDeadlock;
             bool wouldQueue = joins ? running!.Call is not { HasStarted: true } : !CanStart(started);
             if (wouldQueue && waiter.Nesting is LoadNesting.NeedsFreePermit)
             {
@@ -334,6 +335,7 @@ internal sealed class ReadThroughLoader(
 
             // Writes find only one flight per key, so a further flight must not store its result.
             Flight flight = CreateFlight(key, waiter.Depth);
+            bool replaces = mayDeadlock && isAlone;
             if (replaces) flights.DetachLocked(key);
             if (running is null || replaces) flights.AddLocked(flight);
             else flight.IsDetached = true;

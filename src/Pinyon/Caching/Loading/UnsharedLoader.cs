@@ -17,27 +17,22 @@ internal sealed class UnsharedLoader(RequestRouter router, BackgroundTasks tasks
         router.LocalGroup.Loader?.OnOriginal += observer;
 
     /// <summary>Loads a key, or confirms the caller's earlier result.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="validator">The <see cref="LoadResult.Validator"/> of the caller's earlier result, or null.</param>
-    /// <param name="batch">Combines the load with those of other keys. Null for a single key.</param>
+    /// <param name="load">The key, and how to load it.</param>
     /// <param name="cancellationToken">Cancels the wait. A call of the loader continues if it has started.</param>
     /// <exception cref="CacheException">The load has failed, has timed out, or has got no permit.</exception>
-    public async ValueTask<LoadResult> LoadAsync(
-        CacheKey key, string? validator, LoadBatchMember? batch, CancellationToken cancellationToken)
+    public async ValueTask<LoadResult> LoadAsync(UnsharedLoad load, CancellationToken cancellationToken)
     {
-        ushort depth = router.FindLender(PeerOperation.Load)?.Depth ?? 0;
-        var flight = new Flight(key, version: 0) { Depth = depth, Validator = validator };
-        LoadResult result = batch is null
-            ? (await InvokeAsync([flight], cancellationToken))[0]
-            : await batch.SubmitAsync(LoadBatchStepKind.Factory, LoadManyAsync, flight, cancellationToken);
+        LoadResult result = load.Batch is { } batch
+            ? await batch.SubmitAsync(LoadBatchStepKind.Factory, LoadManyAsync, load, cancellationToken)
+            : (await InvokeAsync([load], cancellationToken))[0];
         return result.IsFailure ? throw LeasedLoadRunner.ToOutcome(LoadOutcome.FromFailure(result)).Error! : result;
     }
 
     // Makes no more calls at a time than there are permits, so that the batch does not fill the queue.
-    private async ValueTask<LoadResult[]> LoadManyAsync(Flight[] flights, CancellationToken cancellationToken)
+    private async ValueTask<LoadResult[]> LoadManyAsync(UnsharedLoad[] loads, CancellationToken cancellationToken)
     {
-        LoadResult[] results = [.. flights.Select(static _ => LoadResult.TimedOut)];
-        int[][] calls = Loader.Merger.Split(Enumerable.Range(0, flights.Length), index => flights[index].Key);
+        LoadResult[] results = [.. loads.Select(static _ => LoadResult.TimedOut)];
+        int[][] calls = Loader.Merger.Split(Enumerable.Range(0, loads.Length), index => loads[index].Key);
         int started = -1;
         await Task.WhenAll(calls.Take(router.LocalGroup.Options.MaxConcurrentLoads).Select(_ => CallNextAsync()));
         return results;
@@ -47,20 +42,38 @@ internal sealed class UnsharedLoader(RequestRouter router, BackgroundTasks tasks
         {
             while (Interlocked.Increment(ref started) is var next && next < calls.Length)
             {
-                LoadResult[] loaded = await InvokeAsync([.. calls[next].Select(i => flights[i])], cancellationToken);
+                LoadResult[] loaded = await InvokeAsync([.. calls[next].Select(i => loads[i])], cancellationToken);
                 foreach ((int index, LoadResult result) in calls[next].Zip(loaded)) results[index] = result;
                 if (loaded[0].Status is LoadStatus.TimedOut or LoadStatus.Busy) return;
             }
         }
     }
 
-    private Task<LoadResult[]> InvokeAsync(Flight[] flights, CancellationToken cancellationToken)
+    private Task<LoadResult[]> InvokeAsync(UnsharedLoad[] loads, CancellationToken cancellationToken)
     {
         PermitLender? lender = router.FindLender(PeerOperation.Load);
-        LoadPurpose purpose = lender is null ? LoadPurpose.Read : LoadPurpose.NestedRead;
+        Flight[] flights = Array.ConvertAll(
+            loads, each => new Flight(each.Key, version: 0) { Depth = lender?.Depth ?? 0, Validator = each.Validator });
+        bool mayMerge = Array.TrueForAll(loads, static each => each.MayMerge);
+        LoadPurpose purpose = mayMerge ? LoadPurpose.Read : LoadPurpose.PrivateRead;
+        if (lender is not null) purpose = LoadPurpose.NestedRead;
         Task<LoadResult[]> load =
             Loader.InvokeAsync(flights, router.CreateDeadline().Remaining, purpose, cancellationToken);
         if (lender is not null) tasks.Observe(lender.LendAsync(flights[0].BorrowPermit, until: load));
         return load;
     }
+}
+
+/// <summary>The arguments of <see cref="UnsharedLoader.LoadAsync"/>.</summary>
+/// <param name="Key">The key to load.</param>
+internal readonly record struct UnsharedLoad(CacheKey Key)
+{
+    /// <summary>The <see cref="LoadResult.Validator"/> of the caller's earlier result, or null.</summary>
+    public string? Validator { get; init; }
+
+    /// <summary>Whether the key may share a call of the loader with the keys of other callers.</summary>
+    public bool MayMerge { get; init; }
+
+    /// <summary>Combines the load with the caller's other loads. Null for a single key.</summary>
+    public LoadBatchMember? Batch { get; init; }
 }
