@@ -74,7 +74,14 @@ public sealed class DatabaseLoadLimitTests
 
     private static int GetLimit(Func<PinyonBuilder, PinyonBuilder> register)
     {
+        // A loader's services must be registered, although no load runs here.
+        Type[] loaderServices =
+        [
+            typeof(ShopContext), typeof(DbContext), typeof(IDbContextFactory<ShopContext>), typeof(TenantFactory),
+            typeof(DbDataSource), typeof(NpgsqlDataSource), typeof(HttpClient), typeof(Uri),
+        ];
         var services = new ServiceCollection();
+        foreach (Type type in loaderServices) services.AddScoped(type, _ => throw new NotSupportedException());
         register(services.AddPinyon());
         using ServiceProvider provider = services.BuildServiceProvider();
         return provider.GetRequiredService<IOptions<PinyonOptions>>().Value.Groups.Single().MaxConcurrentLoads;

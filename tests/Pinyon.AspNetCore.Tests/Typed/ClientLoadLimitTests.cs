@@ -14,7 +14,7 @@ public sealed class ClientLoadLimitTests
         {
             VirtualNode client = await cluster.AddClientAsync(pinyon => pinyon
                 .AddGroup("rows", (int _, DbDataSource _, CancellationToken _) => Task.FromResult(""))
-                .Services.AddFakeLogging());
+                .Services.AddFakeLogging().AddScoped<DbDataSource>(_ => throw new NotSupportedException()));
             await client.Get<ITypedGroup<int, string>>().GetIfPresentAsync(1);
 
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
