@@ -222,6 +222,29 @@ public sealed class PipelineTests
             await changing;
         });
 
+    [Theory]
+    [InlineData(GroupPlacement.Sharded, "SET k longer")]
+    [InlineData(GroupPlacement.Sharded, "APPEND k er")]
+    [InlineData(GroupPlacement.SingleOwner, "SET k longer")]
+    [InlineData(GroupPlacement.SingleOwner, "APPEND k er")]
+    public void A_read_before_a_write_of_its_key_survives_a_frozen_owner(GroupPlacement placement, string write) => Run(
+        options =>
+        {
+            options.Placement = placement;
+            options.ReplicaCount = 1;
+        },
+        async cluster =>
+        {
+            VirtualNode owner = cluster.Virtual.Nodes.Single(node => node.GetGroup().GetOwner("k").Name == node.Name);
+            TestClient client = cluster.Connect(cluster.Virtual.Nodes.First(node => node != owner));
+            await client.CallAsync("SET", "k", "long");
+            cluster.Virtual.Freeze(owner);
+
+            string[] replies = await client.PipelineAsync("STRLEN k", write);
+
+            replies[0].ShouldBe(":4");
+        });
+
     [Fact]
     public void Updates_run_in_order_on_the_fallback_node_while_the_owner_is_down() => Run(_ => { }, async cluster =>
     {

@@ -50,12 +50,27 @@ public sealed class SingleOwnerTests
 
         (string[] replies, int roundTrips) = await CountRoundTripsAsync(
             cluster,
+            "GET c", "SET a 1 NX", $"EVALSHA {sha} 0", "RENAME a b", "MGET a c",
+            "MULTI", "INCR b", "SADD s x", "EXEC", "DEL b s", "SET b 9", "GET b");
+
+        replies.ShouldBe(
+            ["(nil)", "OK", ":2", "OK", "[(nil), (nil)]", "OK", "QUEUED", "QUEUED", "[:3, :1]", ":2", "OK", "9"]);
+        roundTrips.ShouldBe(1);
+    });
+
+    [Fact]
+    public void A_write_after_a_read_of_its_key_starts_another_round_trip() => Run(async cluster =>
+    {
+        string sha = await ConnectElsewhere(cluster).CallAsync("SCRIPT", "LOAD", "return redis.call('incr', 'a')");
+
+        (string[] replies, int roundTrips) = await CountRoundTripsAsync(
+            cluster,
             "GET a", "SET a 1 NX", $"EVALSHA {sha} 0", "GET a", "RENAME a b", "MGET a b",
             "MULTI", "INCR b", "SADD s x", "EXEC", "DEL a b s", "SET b 9", "GET b");
 
         replies.ShouldBe(
             ["(nil)", "OK", ":2", "2", "OK", "[(nil), 2]", "OK", "QUEUED", "QUEUED", "[:3, :1]", ":2", "OK", "9"]);
-        roundTrips.ShouldBe(1);
+        roundTrips.ShouldBe(4, "SET NX, RENAME and EXEC each write a key that was just read");
     });
 
     [Fact]

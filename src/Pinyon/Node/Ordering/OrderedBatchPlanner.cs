@@ -29,6 +29,9 @@ internal ref struct OrderedBatchPlanner(
     // * A procedure follows the procedures with which it conflicts in the same request. The owner skips it unless all
     //   earlier items have been executed, and the next round sends it again.
     //
+    // A write never follows a read of its own key. If the owner failed before it replied, the read could not be
+    // repeated, because it might then see the write.
+    //
     // In a sequential batch, all operations count as using the same key. An operation of a series also waits for all
     // earlier operations outside its series, whatever their keys.
 
@@ -39,6 +42,9 @@ internal ref struct OrderedBatchPlanner(
     private const int MaxLookahead = 1024;
 
     private readonly Span<OrderedOperation> _operations = operations;
+
+    /// <summary>The hashes of the keys that the round's read-only procedures use, or null if it has none.</summary>
+    private HashSet<ulong>? _readKeys;
 
     /// <summary>How an operation depends on the earlier unfinished operations.</summary>
     private enum Conflict : byte
@@ -148,13 +154,25 @@ internal ref struct OrderedBatchPlanner(
         {
             if (!uses.TryGetValue(GetConflictHash(key), out KeyUse use)) continue;
             if (!use.IsExclusive && !IsExclusive(operation)) continue;
-            return use.CanBeFollowed && CanShareRequest(operation) ? Conflict.Follows : Conflict.Blocked;
+            bool canFollow = use.CanBeFollowed && CanShareRequest(operation) && !WritesReadKey(operation);
+            return canFollow ? Conflict.Follows : Conflict.Blocked;
         }
 
         return Conflict.None;
     }
 
-    private readonly void RegisterKeys(int index, bool isSent, Dictionary<ulong, KeyUse> uses)
+    private readonly bool WritesReadKey(in OrderedOperation operation)
+    {
+        if (!operation.IsWrite || _readKeys is null) return false;
+        foreach (ref readonly CacheKey key in operation.Procedure!.Keys.AsSpan())
+        {
+            if (_readKeys.Contains(key.Hash)) return true;
+        }
+
+        return false;
+    }
+
+    private void RegisterKeys(int index, bool isSent, Dictionary<ulong, KeyUse> uses)
     {
         ref OrderedOperation operation = ref _operations[index];
         bool canBeFollowed = isSent && CanShareRequest(operation);
@@ -165,6 +183,10 @@ internal ref struct OrderedBatchPlanner(
             bool canAllBeFollowed = canBeFollowed && (!isUsed || use.CanBeFollowed);
             use = new KeyUse(index, use.IsExclusive || IsExclusive(operation), canAllBeFollowed);
         }
+
+        if (!canBeFollowed || operation.IsWrite) return;
+        _readKeys ??= [];
+        foreach (ref readonly CacheKey key in operation.Procedure!.Keys.AsSpan()) _readKeys.Add(key.Hash);
     }
 
     // Puts all procedures of a round into one lane, in their order.
@@ -191,12 +213,10 @@ internal ref struct OrderedBatchPlanner(
     private readonly void SetLimits(Lane lane, long share)
     {
         PeerReadOptions? options = null;
-        bool hasReads = false;
         foreach (int index in lane.Indexes)
         {
             ref OrderedOperation operation = ref _operations[index];
             ref BatchItem item = ref items[index];
-            hasReads |= !operation.IsWrite;
             bool isLimited = operation.ReturnsValues && budget.IsLimited;
             int maxLength = isLimited ? budget.LimitLength(operation.OmittedLength + share) : int.MaxValue;
             if (operation.Procedure is { } procedure)
@@ -213,26 +233,6 @@ internal ref struct OrderedBatchPlanner(
                 if (options?.MaxLength != maxLength) options = new PeerReadOptions(MaxLength: maxLength);
                 item.Detail = options;
                 item.IsRepeated = operation.OmittedLength > 0;
-            }
-        }
-
-        if (hasReads && lane.Operation is PeerOperation.UpdateProcedure) ForbidRepeatingOvertakenReads(lane.Indexes);
-    }
-
-    // The router repeats a read whose reply was lost, but the read would then see the later writes of its request.
-    private readonly void ForbidRepeatingOvertakenReads(List<int> indexes)
-    {
-        HashSet<ulong> writtenLater = [];
-        for (int i = indexes.Count - 1; i >= 0; i--)
-        {
-            var call = (PeerProcedure)items[indexes[i]].Detail!;
-            if (call.Kind is not ProcedureKind.ReadOnly)
-            {
-                writtenLater.UnionWith(call.Keys.Select(static key => key.Hash));
-            }
-            else if (Array.Exists(call.Keys, key => writtenLater.Contains(key.Hash)))
-            {
-                items[indexes[i]].Detail = call with { Kind = ProcedureKind.Unrepeatable };
             }
         }
     }
