@@ -96,7 +96,7 @@ public sealed class UpdatesDuringOutageTests(ITestOutputHelper output) : IAsyncD
         await WaitForUpdatesAsync(Others);
 
         await ShouldHaveAllAsync(mayBeLost: static _ => false);
-        _updates.ShouldNotContain(update => update.IsRefused);
+        _updates.SelectMany(update => update.Replies).Where(IsRefusal).Select(reply => reply.Text).ShouldBeEmpty();
     }
 
     public async ValueTask DisposeAsync()

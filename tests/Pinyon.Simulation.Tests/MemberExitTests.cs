@@ -130,7 +130,42 @@ public sealed class MemberExitTests
         },
         failoverSeconds);
 
+    [Theory]
+    [InlineData(1, "a")]
+    [InlineData(3, "a")]
+    [InlineData(3, "b")]
+    public void No_update_is_refused_if_an_exiting_member_closes_its_port_first(int minMembers, string owner) => Run(
+        async () =>
+        {
+            CacheKey key = FindKey(owner);
+            await On("b").IncrementAsync(key, 40);
+            foreach (Member other in _members[1..]) _network.SetLink(A, other, InProcessLinkState.Refused);
+            await ClosePortOfAAsync();
+
+            Task<long>[] increments = [On("b").IncrementAsync(key).AsTask(), On("c").IncrementAsync(key).AsTask()];
+            await PassAsync(AtOnce);
+            await ExitAsync(A);
+
+            (await Task.WhenAll(increments)).ShouldBe([41, 42], ignoreOrder: true);
+        },
+        minMembers: minMembers);
+
+    [Fact]
+    public void Updates_wait_only_a_second_for_the_exit_of_an_owner_that_refuses_connections() => Run(async () =>
+    {
+        await ClosePortOfAAsync();
+        long start = _time.GetTimestamp();
+
+        CacheException error = await Assert.ThrowsAsync<CacheException>(() => On("b").IncrementAsync(_key).AsTask());
+
+        error.Failure.ShouldBe(CacheFailure.UpdateRefused);
+        _time.GetElapsedTime(start).TotalSeconds.ShouldBe(1, tolerance: 0.1);
+    });
+
     private CacheGroup On(string name) => _nodes[name].Node.GetGroup(PinyonNodeOptions.DefaultGroup);
+
+    private CacheKey FindKey(string owner) =>
+        Enumerable.Range(0, 100).Select(i => $"{i}").First(key => On("a").GetOwner(key).Name == owner);
 
     private Task PassAsync(TimeSpan duration) => Task.Delay(duration, _time);
 
@@ -172,6 +207,13 @@ public sealed class MemberExitTests
         await _nodes[member.Name].Node.DisposeAsync();
     }
 
+    // The connections that a has opened to the other members stay open.
+    private async Task ClosePortOfAAsync()
+    {
+        foreach (Member other in _members[1..]) _network.RefuseConnections(other, A);
+        foreach (Member other in _members[1..]) (await _nodes[other.Name].Node.PingAsync("a")).ShouldBeFalse();
+    }
+
     private async Task CutOffAsync()
     {
         SetLinksOfA(InProcessLinkState.Silent);
@@ -188,15 +230,15 @@ public sealed class MemberExitTests
         }
     }
 
-    private void Run(Func<Task> test, int failoverSeconds = 10) =>
+    private void Run(Func<Task> test, int failoverSeconds = 10, int minMembers = 1) =>
         VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(2), async () =>
         {
-            foreach (Member member in _members) Start(member, TimeSpan.FromSeconds(failoverSeconds));
+            foreach (Member member in _members) Start(member, TimeSpan.FromSeconds(failoverSeconds), minMembers);
             try
             {
                 await Task.WhenAll(_nodes.Values.Select(each => each.Node.JoinAsync()));
                 await PassAsync(TimeSpan.FromSeconds(3));
-                _key = Enumerable.Range(0, 100).Select(i => $"{i}").First(key => On("a").GetOwner(key).Name == "a");
+                _key = FindKey(owner: "a");
                 await test();
             }
             finally
@@ -205,7 +247,7 @@ public sealed class MemberExitTests
             }
         });
 
-    private void Start(Member member, TimeSpan updateFailoverTimeout)
+    private void Start(Member member, TimeSpan updateFailoverTimeout, int minMembers)
     {
         var members = new MutableMembership(_members);
         var node = new PinyonNode(new PinyonNodeOptions
@@ -216,6 +258,7 @@ public sealed class MemberExitTests
             MemoryBytes = 4 << 20,
             TimeProvider = _time,
             UpdateFailoverTimeout = updateFailoverTimeout,
+            MinMembers = minMembers,
             WaitForJoin = true,
         });
         _network.Listen(member, node.Handler);

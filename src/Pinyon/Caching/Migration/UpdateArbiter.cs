@@ -19,6 +19,7 @@ internal sealed class UpdateArbiter(int minMembers)
     //   updates here         │      refused      │       wait        │   run
     //
     // A reservation also ends with the member's process, and when the driver reports that either phase has timed out.
+    // While that process may be exiting, updates wait instead of being refused (see ClusterView.ExpectsExit).
     // The member itself keeps updating its slots, so a short outage needs neither a majority nor a rollback. If only
     // the link to the member has failed, the others stay with that member, and the reservation does not time out.
     //

@@ -149,7 +149,9 @@ internal sealed class KeyWriter(
         if (view.States.BlockedUpdates is not { } blocked || !request.Operation.IsUpdate(item)) return null;
 
         CacheKey[] keys = item.Procedure?.Keys ?? [item.Key];
-        if (keys.Any(key => blocked.Refused.Contains(key.Slot))) return new PeerResult(PeerStatus.UpdateRefused);
+        bool isRefused = keys.Any(key => blocked.Refused.Contains(key.Slot)) && !view.ExpectsExit;
+        if (isRefused) return new PeerResult(PeerStatus.UpdateRefused);
+
         bool mustWait = keys.Any(key => blocked.Contains(key.Slot, HasReplicas));
         return mustWait ? new PeerResult(PeerStatus.UpdatePostponed, Owner: view.Self) : null;
     }

@@ -86,6 +86,9 @@ internal sealed class ClusterView
     /// </summary>
     public SlotSet AssignedSlots => Slots.SlotsAtRank(_selfIndex, rank: 0);
 
+    /// <summary>Whether the exit of a member that updates depend on is likely to unblock them in a moment.</summary>
+    public bool ExpectsExit => States.Awaited.Names.Any(name => FindLink(name) is { MayHaveExited: true });
+
     /// <summary>The slots that another member serves instead of their assigned owner.</summary>
     private SlotSet DisplacedSlots => field ??= GetDisplacedSlots();
 

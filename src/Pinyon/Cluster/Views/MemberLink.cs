@@ -157,6 +157,15 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     /// </summary>
     public bool HasExited => RefusesConnections && !_localState.InboundConnections.HasAny(Member.Name);
 
+    /// <summary>
+    /// Whether the member has exited, or has just gone down in the way of an exiting process. The sockets of a process
+    /// close one by one, so its port can reset and refuse connections a moment before <see cref="HasExited"/> is true.
+    /// </summary>
+    public bool MayHaveExited => HasExited
+        || (State is LinkState.Down
+            && LastFailure is { IsConnectionRefused: true } or { IsBrokenConnection: true }
+            && Downtime < LinkProber.PingTimeout + _localState.Health.GracePeriod);
+
     /// <summary>A sentence that says why the member and this node cannot understand each other, or null.</summary>
     public string? Incompatibility => Volatile.Read(ref _lastFailure) is { } failure && State is LinkState.Down
         && (failure.IsUndecodable || failure.InnerException is ForeignNodeException { IsIncompatible: true })

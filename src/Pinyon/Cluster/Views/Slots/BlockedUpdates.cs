@@ -13,7 +13,10 @@ internal sealed record BlockedUpdates(SlotSet WithoutReplicas, bool IsBelowMinim
     /// <summary>The blocked slots of the groups with replicas, a subset of <see cref="WithoutReplicas"/>.</summary>
     public required SlotSet WithReplicas { get; init; }
 
-    /// <summary>The slots in which an update fails at once. In the other blocked slots, it waits.</summary>
+    /// <summary>
+    /// The slots in which an update fails at once, unless <see cref="ClusterView.ExpectsExit"/>. In the other blocked
+    /// slots, it waits.
+    /// </summary>
     public required SlotSet Refused { get; init; }
 
     public bool Contains(int slot, bool hasReplicas) => (hasReplicas ? WithReplicas : WithoutReplicas).Contains(slot);
