@@ -68,12 +68,19 @@ public sealed class SideConnectionTests(PostgresServer postgres) : IClassFixture
         await using NpgsqlDataSource source = builder.Build();
         await using Shop shop = await Shop.StartAsync(connection, configure: pinyon =>
             pinyon.Services.ConfigureDbContext<ShopContext>(options => options.UseNpgsql(source)));
+
+        // Without a demand, each reading logs in anew, and could do so while the two passwords differ.
+        shop.GetMonitor().Demand();
         await shop.ReadCountersAsync();
 
         await ExecuteAsync(connection, $"ALTER ROLE {role} PASSWORD 'second'");
         password = "second";
-        await ExecuteAsync(
-            connection, $"SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE usename = '{role}'");
+        await using var admin = new NpgsqlConnection($"{connection};Pooling=false");
+        IEnumerable<bool> terminated = await admin.QueryAsync<bool>($"""
+            SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity
+            WHERE usename = '{role}' AND application_name = 'pinyon-counters'
+            """);
+        terminated.ShouldContain(true);
 
         await shop.ReadCountersAsync();
     }
