@@ -220,7 +220,8 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
         {
             string id = dependency.Attribute("id")!.Value;
             string range = dependency.Attribute("version")!.Value;
-            if (id is "Microsoft.EntityFrameworkCore.Relational") range.ShouldMatch(@"^\[10\..*, 11\.0\.0-0\)$");
+            bool usesInternals = id is "Microsoft.EntityFrameworkCore.Relational" or "Npgsql";
+            if (usesInternals) range.ShouldMatch(@"^\[11\..*, 12\.0\.0-0\)$");
             else range.StartsWith('[').ShouldBe(id.StartsWith("Pinyon", StringComparison.Ordinal), $"{dependency}");
         }
     }
