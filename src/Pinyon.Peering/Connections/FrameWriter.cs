@@ -205,13 +205,14 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
         using (_lock.Enter()) return _lastDataAt is { } sentAt && time.GetElapsedTime(sentAt) < WriteTimeout;
     }
 
-    /// <summary>Ends all present and later transfers.</summary>
+    /// <summary>Drops the queued frames, and ends all present and later transfers.</summary>
     public void Close()
     {
         uint[] ids;
         using (_lock.Enter())
         {
             _isClosed = true;
+            _queued.Clear();
             ids = [.. _transfers.Keys];
         }
 
@@ -299,6 +300,9 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
         }
         catch (Exception exception)
         {
+            // Reuse the blocks, unless the write has timed out and is still reading one.
+            if (exception is not TimeoutException) _sending.Clear();
+
             // Report the failed write, which closes the connection and thereby fails the pending requests. _isSending
             // stays true, so no later frame is written to the broken stream.
             onError(exception);

@@ -199,6 +199,19 @@ public sealed class FrameWriterTests : IAsyncLifetime
         _errors.Take(Token).ShouldBeOfType<TimeoutException>();
     }
 
+    [Fact]
+    public void A_closed_connection_releases_the_blocks_of_its_unsent_frames()
+    {
+        _writer.Open(_socket, hello: default, watermarks: []);
+        AddMegabytes(32);
+
+        _socket.Dispose();
+        _writer.Close();
+
+        _errors.Take(Token).ShouldNotBeOfType<TimeoutException>();
+        _writer.BufferedBytes.ShouldBe(0);
+    }
+
     private void AddMegabytes(int count)
     {
         byte[] megabyte = new byte[FrameHeader.MaxMessageLength];
