@@ -86,7 +86,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
     {
         // 1. Load the object, unless the database confirms the one that has expired.
         LocalObject<TValue>? known = Find(read, reply);
-        var load = new UnsharedLoad(read.StoredKey)
+        var load = new LocalLoad(read.StoredKey)
         {
             Validator = known?.Validator,
             MayMerge = UnsharedObject.IsLoadId(reply.Entry?.ContentType),

@@ -20,7 +20,7 @@ internal sealed class UnsharedLoader(RequestRouter router, BackgroundTasks tasks
     /// <param name="load">The key, and how to load it.</param>
     /// <param name="cancellationToken">Cancels the wait. A call of the loader continues if it has started.</param>
     /// <exception cref="CacheException">The load has failed, has timed out, or has got no permit.</exception>
-    public async ValueTask<LoadResult> LoadAsync(UnsharedLoad load, CancellationToken cancellationToken)
+    public async ValueTask<LoadResult> LoadAsync(LocalLoad load, CancellationToken cancellationToken)
     {
         LoadResult result = load.Batch is { } batch
             ? await batch.SubmitAsync(LoadBatchStepKind.Factory, LoadManyAsync, load, cancellationToken)
@@ -29,7 +29,7 @@ internal sealed class UnsharedLoader(RequestRouter router, BackgroundTasks tasks
     }
 
     // Makes no more calls at a time than there are permits, so that the batch does not fill the queue.
-    private async ValueTask<LoadResult[]> LoadManyAsync(UnsharedLoad[] loads, CancellationToken cancellationToken)
+    private async ValueTask<LoadResult[]> LoadManyAsync(LocalLoad[] loads, CancellationToken cancellationToken)
     {
         LoadResult[] results = [.. loads.Select(static _ => LoadResult.TimedOut)];
         int[][] calls = Loader.Merger.Split(Enumerable.Range(0, loads.Length), index => loads[index].Key);
@@ -49,7 +49,7 @@ internal sealed class UnsharedLoader(RequestRouter router, BackgroundTasks tasks
         }
     }
 
-    private Task<LoadResult[]> InvokeAsync(UnsharedLoad[] loads, CancellationToken cancellationToken)
+    private Task<LoadResult[]> InvokeAsync(LocalLoad[] loads, CancellationToken cancellationToken)
     {
         PermitLender? lender = router.FindLender(PeerOperation.Load);
         Flight[] flights = Array.ConvertAll(
@@ -66,7 +66,7 @@ internal sealed class UnsharedLoader(RequestRouter router, BackgroundTasks tasks
 
 /// <summary>The arguments of <see cref="UnsharedLoader.LoadAsync"/>.</summary>
 /// <param name="Key">The key to load.</param>
-internal readonly record struct UnsharedLoad(CacheKey Key)
+internal readonly record struct LocalLoad(CacheKey Key)
 {
     /// <summary>The <see cref="LoadResult.Validator"/> of the caller's earlier result, or null.</summary>
     public string? Validator { get; init; }
