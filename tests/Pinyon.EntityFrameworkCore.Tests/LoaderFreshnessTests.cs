@@ -123,6 +123,28 @@ public sealed class LoaderFreshnessTests
     }
 
     [Fact]
+    public async Task An_entry_is_cached_if_its_factory_has_had_to_load_a_local_object()
+    {
+        await using Shop shop = await StartAsync(instances: 2);
+        var group = shop.Get<ITypedGroup<int, LocalPrice>>();
+
+        for (int read = 0; read < 6; read++) (await ReadEntryAsync(id: 1 + (read / 2))).ShouldBe(0);
+
+        _factoryRuns.ShouldBe(3);
+        await using (ShopContext db = shop.Open(1)) await SetPriceAsync(db, id: 1, cents: 7);
+        (await ReadEntryAsync(id: 1)).ShouldBe(7);
+
+        ValueTask<int?> ReadEntryAsync(int id) => shop.Get<HybridCache>().GetOrCreateAsync(
+            $"local:{id}",
+            async token =>
+            {
+                Interlocked.Increment(ref _factoryRuns);
+                return (await group.GetAsync(id, token))!.Cents;
+            },
+            cancellationToken: Token);
+    }
+
+    [Fact]
     public async Task A_group_can_opt_out()
     {
         await using Shop shop = await StartAsync(instances: 1, group => group.IgnoreDependencies = true);
@@ -238,6 +260,8 @@ public sealed class LoaderFreshnessTests
                     GetGroup(services, "typed").GetAsync(id, token))
                 .AddGroup("loader of entry", (int id, IServiceProvider services, CancellationToken _) =>
                     ReadEntryAsync(services, id))
+                .AddGroup("local", async (int id, IServiceProvider services, CancellationToken token) =>
+                    new LocalPrice(await QueryAsync(id, services, token)))
                 .AddBatchGroup("batch", (IReadOnlyList<int> ids, ShopContext db, CancellationToken token) =>
                 {
                     Interlocked.Increment(ref _loads);
@@ -247,6 +271,12 @@ public sealed class LoaderFreshnessTests
         });
         await shop.WaitForSlotsAsync();
         return shop;
+    }
+
+    /// <summary>An object that JSON cannot create.</summary>
+    private sealed class LocalPrice(int? price)
+    {
+        public int? Cents { get; private set; } = price;
     }
 
     private sealed class ByteLoader(LoaderFreshnessTests test, IServiceProvider services) : IGroupLoader

@@ -156,7 +156,8 @@ public sealed class MemberExitTests
         await ClosePortOfAAsync();
         long start = _time.GetTimestamp();
 
-        CacheException error = await Assert.ThrowsAsync<CacheException>(() => On("b").IncrementAsync(_key).AsTask());
+        CacheException error = await Assert.ThrowsAsync<CacheException>(
+            () => On("b").IncrementAsync(_key, cancellationToken: TestContext.Current.CancellationToken).AsTask());
 
         error.Failure.ShouldBe(CacheFailure.UpdateRefused);
         _time.GetElapsedTime(start).TotalSeconds.ShouldBe(1, tolerance: 0.1);

@@ -3,6 +3,7 @@ using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 using Pinyon.Loading;
+using Pinyon.NearCaching;
 using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Typed;
@@ -111,9 +112,9 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         // 3. Keep the snapshot under the entry's token. Every instance hears of every removal, so the token can watch
         //    further tags. A later token would not know about their earlier removals.
         TValue copy = held.Value.Read();
-        if (loaded.IsStorable && reply.ChangeToken is { } token)
+        if (loaded.IsStorable && reply.Entry is { } entry)
         {
-            string? loadId = token.AddTags(loaded.Tags) ? null : reply.Entry?.ContentType;
+            string? loadId = reply.ChangeToken?.AddTags(loaded.Tags) is false ? entry.ContentType : null;
             held = held with { LoadId = loadId, ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator };
             Store(read, reply, held, copy);
         }
@@ -154,14 +155,17 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
 
     private bool TryStoreAsHit(in TypedRead<TKey> read, in L2Result reply, LocalObject<TValue> held, TValue? value)
     {
-        long now = _l2.Time.Now;
-        if (reply is not { Entry: { } entry, ChangeToken: { } token }) return false;
-        if (!token.IsValid(now, _l2.GetEntryTime(now))) return false;
-
+        CacheEntry entry = reply.Entry!.Value;
         long entryEnd = EntryLifetime.GetEnd(read.SentAt, TimeMath.ToMilliseconds(entry.TimeToLive));
         long expiresAt = Math.Min(held.ExpiresAt, entryEnd);
+        long now = _l2.Time.Now;
+        EntryChangeToken? token = reply.ChangeToken;
+        if (token?.IsValid(now, _l2.GetEntryTime(now)) is false) token = null;
+        read.Nested?.Complete(
+            entry with { TimeToLive = TimeSpan.FromMilliseconds(expiresAt - read.SentAt) }, token?.Tags, value);
+        if (token is null) return false;
+
         l1.Put(read.Key, read.Text, new LocalObjectEntry<TValue>(held, token, expiresAt));
-        read.Nested?.Complete(expiresAt - read.SentAt, token.Tags, value);
         return true;
     }
 }

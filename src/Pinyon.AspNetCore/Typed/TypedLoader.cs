@@ -133,10 +133,12 @@ internal sealed class TypedLoader<TKey, TValue>(
         }
         catch (JsonException error)
         {
+            // The path of a cycle is very long.
+            string reason = error.Message.Split(" Path: ")[0];
             unwritten = Codec.FindExhaustion(value) ?? new CheckedCopy<TValue>(default!)
             {
                 Loss = $"JSON cannot write the loaded {typeof(TValue)}. If it has a cycle, put [JsonIgnore] on the "
-                    + $"reference to the parent, or select a record without that reference. {error.Message}",
+                    + $"reference to the parent, or select a record without that reference. {reason}",
             };
             return UnsharedObject.Placeholder;
         }

@@ -16,6 +16,7 @@ internal sealed class HybridBatchOperation<T>(
     private readonly LoadBatchScheduler _scheduler = new(components.Time);
     private readonly FactoryCaller _caller = new(TimeProvider.System.GetTimestamp());
     private readonly List<(string Key, Func<CancellationToken, Task<(bool Found, T? Value)>> Read)> _reads = [];
+    private Task _lastFactoryCall = Task.CompletedTask;
 
     /// <summary>Adds a key that is read from the cache, and loaded if it is missing.</summary>
     public void Add(HybridCall call) =>
@@ -99,7 +100,24 @@ internal sealed class HybridBatchOperation<T>(
 
     private Task<(bool Found, T? Value)> SubmitToFactoryAsync(
         LoadBatchMember member, string key, PinyonEntryContext context, CancellationToken cancellationToken) =>
-        member.SubmitAsync(LoadBatchStepKind.Factory, CallFactoryAsync, (key, context), cancellationToken);
+        member.SubmitAsync(LoadBatchStepKind.Factory, CallInTurnAsync, (key, context), cancellationToken);
+
+    // A key can need the factory after the others, if another caller's load of it is discarded. The factory may use its
+    // caller's database context, which allows one query at a time.
+    private async ValueTask<(bool Found, T? Value)[]> CallInTurnAsync(
+        (string Key, PinyonEntryContext Context)[] loads, CancellationToken cancellationToken)
+    {
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        try
+        {
+            await Interlocked.Exchange(ref _lastFactoryCall, ended.Task);
+            return await CallFactoryAsync(loads, cancellationToken);
+        }
+        finally
+        {
+            ended.SetResult();
+        }
+    }
 
     private async ValueTask<(bool Found, T? Value)[]> CallFactoryAsync(
         (string Key, PinyonEntryContext Context)[] loads, CancellationToken cancellationToken)

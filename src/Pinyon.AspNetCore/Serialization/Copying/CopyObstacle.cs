@@ -23,7 +23,7 @@ internal sealed record CopyObstacle(string Noun, string Fix = "leave that member
     {
         if (type.IsInNamespace("Castle.Proxies") || type.Name is "LazyLoader")
         {
-            return new("a proxy or a lazy loader", "load the entities without lazy loading, or cache a projection");
+            return new("a proxy or a lazy loader", "use a context without proxies and loaders, or cache a projection");
         }
 
         if (type.IsAssignableTo(typeof(IQueryable)) || type.IsAssignableTo(typeof(IEnumerator)))
