@@ -82,6 +82,58 @@ public sealed class ConfirmedRowTests(PostgresServer postgres) : IClassFixture<P
         (await CountLoadsAsync(shop, expectedCents: 0)).ShouldBe(first);
     }
 
+    [Fact]
+    public async Task An_application_needs_no_HybridCache_for_renewals()
+    {
+        await using Shop shop = await StartAsync(
+            _ => { }, pinyon => pinyon.AddHybridCache(options => options.TrackDependencies = false));
+        await CountLoadsAsync(shop, expectedCents: 0);
+
+        await using (ShopContext db = shop.Open()) Workload.Changes["update by key"](db, 2, 5);
+        await AgeAsync(shop, seconds: 20);
+
+        (await CountLoadsAsync(shop, expectedCents: 0)).ShouldBe(0);
+        await ExecuteAsync(_connection, """UPDATE "Products" SET "Cents" = 7 WHERE "Id" = 1""");
+        _clock.Advance(TimeSpan.FromSeconds(15));
+        await CountLoadsAsync(shop, expectedCents: 7);
+    }
+
+    [Fact]
+    public async Task Objects_are_renewed_although_their_call_had_other_keys_than_the_owners()
+    {
+        await using Shop shop = await StartAsync(_ => { }, pinyon => pinyon.AddBatchGroup<int, Price>(
+            "prices",
+            (int[] ids, ShopContext db) =>
+            {
+                Interlocked.Increment(ref _loads);
+                return db.Products.Where(product => ids.Contains(product.Id))
+                    .Select(product => new { product.Id, product.Cents })
+                    .ToDictionaryAsync(row => row.Id, row => new Price().With(row.Cents), Token);
+            }));
+        ITypedGroup<int, Price>[] groups = [GetGroup<Price>(shop, "prices", 0), GetGroup<Price>(shop, "prices", 1)];
+        for (int id = 1; id <= 3; id++) await groups[0].Untyped.GetAsync($"{id}", Token);
+        await ReadAllAsync([0, 0, 0]);
+        int loads = _loads;
+
+        for (int round = 0; round < 2; round++)
+        {
+            await AgeAsync(shop, seconds: 20);
+            await ReadAllAsync([0, 0, 0]);
+        }
+
+        _loads.ShouldBe(loads);
+        await using (ShopContext db = shop.Open()) Workload.Changes["update by key"](db, 2, 5);
+        await ReadAllAsync([0, 5, 0]);
+
+        async Task ReadAllAsync(int?[] cents)
+        {
+            foreach (ITypedGroup<int, Price> group in groups)
+            {
+                (await group.GetManyAsync([1, 2, 3], Token)).Select(each => each.Value!.Cents).ShouldBe(cents);
+            }
+        }
+    }
+
     // The removal's version lies between those of the load and of the renewal, as after a partition.
     [Fact]
     public async Task A_removal_that_an_owner_has_missed_ends_the_renewals()
@@ -132,11 +184,12 @@ public sealed class ConfirmedRowTests(PostgresServer postgres) : IClassFixture<P
         return db.Products.Where(product => product.Id == id).Select(each => (int?)each.Cents).SingleAsync(token);
     }
 
-    private async Task<Shop> StartAsync(Action<GroupOptions> configure)
+    private async Task<Shop> StartAsync(Action<GroupOptions> configure, Action<PinyonBuilder>? more = null)
     {
         _connection = await postgres.NewDatabaseAsync();
         Shop shop = await Shop.StartAsync(_connection, instances: 2, pinyon =>
         {
+            more?.Invoke(pinyon);
             pinyon.Services.AddSingleton<TimeProvider>(_clock).AddSingleton(this);
             pinyon.AddGroup<int, ShopContext, int?>("single", QueryAsync, configure)
                 .AddGroup<ByteLoader>("bytes", configure)

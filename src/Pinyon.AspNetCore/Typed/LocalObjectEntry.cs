@@ -8,15 +8,14 @@ namespace Pinyon.AspNetCore.Typed;
 /// the owner's entry may turn out to be unchanged.
 /// </summary>
 internal sealed class LocalObjectEntry<T>(LocalObject<T> held, EntryChangeToken? token = null, long expiresAt = 0)
-    : L1Entry<T>(token, held.Value with { Size = held.Value.Size + ExtraBytes }, expiresAt)
+    : L1Entry<T>(token, held.Value with { Size = held.Size }, expiresAt)
 {
-    /// <summary>The memory of a <see cref="LocalObject{T}"/> with its texts.</summary>
-    private const int ExtraBytes = 400;
-
     public LocalObject<T> Object => held;
 
+    public override bool IsCurrent(long nodeTime, long now) => base.IsCurrent(nodeTime, now) && !held.IsRemoved;
+
     public override bool IsObsolete(long now) =>
-        now >= Math.Max(held.RetainedUntil, ExpiresAt) || ChangeToken?.CheckRemovals() is false;
+        now >= Math.Max(held.RetainedUntil, ExpiresAt) || held.IsRemoved || ChangeToken?.CheckRemovals() is false;
 }
 
 /// <summary>An object that its JSON does not restore. Its times are on the clock by which entries expire.</summary>
@@ -24,7 +23,12 @@ internal sealed class LocalObjectEntry<T>(LocalObject<T> held, EntryChangeToken?
 /// <param name="RetainedUntil">The time from which no entry is expected to need the object.</param>
 internal sealed record LocalObject<T>(L1Value<T> Value, long RetainedUntil)
 {
-    /// <summary>The content type of the entry for which the object stands, or null if it stands for no entry.</summary>
+    /// <summary>The memory of this record with its texts and its token.</summary>
+    private const int OverheadBytes = 600;
+
+    public long Size => Value.Size + OverheadBytes + (Removals?.Tags.Length ?? 0);
+
+    /// <summary>The content type of the entry for which the object stands.</summary>
     public string? LoadId { get; init; }
 
     /// <summary>The object's own expiration, if it stems from a later load than the entry.</summary>
@@ -32,4 +36,12 @@ internal sealed record LocalObject<T>(L1Value<T> Value, long RetainedUntil)
 
     /// <summary>The <see cref="LoadResult.Validator"/> of that later load, or null.</summary>
     public string? Validator { get; init; }
+
+    /// <summary>
+    /// Has the version and the tags of that later load, or is null. They can differ from the entry's, because a result
+    /// has the tags of all keys in its call. Every instance hears of every removal, so this token needs no grant.
+    /// </summary>
+    public EntryChangeToken? Removals { get; init; }
+
+    public bool IsRemoved => Removals?.CheckRemovals() is false;
 }

@@ -93,12 +93,19 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
             MayMerge = UnsharedObject.IsLoadId(reply.Entry?.ContentType),
             Batch = read.Batch,
         };
+        ulong version = _l2.NextVersion();
+        EntryChangeToken? removals = _l2.CreateChangeToken(read.StoredKey, version, tags: [], readAt: 0);
         LoadResult loaded = await _l2.Unshared.LoadAsync(load, cancellationToken);
         if (loaded.Status is LoadStatus.NotModified)
         {
             TValue confirmed = known!.Value.Read();
             Store(read, reply, known with { ExpiresAt = GetEnd(read, loaded) }, confirmed);
             return (confirmed, null);
+        }
+
+        if (reply.Entry is { Status: CacheEntryStatus.Hit })
+        {
+            _l2.Analyzer.RecordMiss(read.StoredKey.StoreKey, MissCause.NoRecord, wasCountedAsHit: true);
         }
 
         // 2. The caller gets an object without a snapshot as it is, so no other caller may have a part of it.
@@ -109,24 +116,27 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
             return original.IsConsumed ? throw new NotSupportedException(original.Loss) : (original.Value, null);
         }
 
-        // 3. Keep the snapshot under the entry's token. Every instance hears of every removal, so the token can watch
-        //    further tags. A later token would not know about their earlier removals.
+        // 3. Keep the snapshot for the entry. A reader without a token has not been admitted to L1.
         TValue copy = held.Value.Read();
-        if (loaded.IsStorable && reply.Entry is { } entry)
+        if (loaded.IsStorable && reply.Entry is { } entry && removals is not null)
         {
-            string? loadId = reply.ChangeToken?.AddTags(loaded.Tags) is false ? entry.ContentType : null;
-            held = held with { LoadId = loadId, ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator };
-            Store(read, reply, held, copy);
+            removals.Describe(version, [.. loaded.Tags], readAt: 0);
+            held = held with { LoadId = entry.ContentType, Removals = removals };
+            Store(read, reply, held with { ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator }, copy);
         }
 
         return (copy, null);
     }
 
+    // The object ends with a removal of the entry's tags, or of its own.
+    private static byte[] GetTags(LocalObject<TValue> held, EntryChangeToken token) => TagList.Encode(
+        TagList.Fit([.. TagList.DecodeNames(token.Tags), .. TagList.DecodeNames(held.Removals?.Tags)]));
+
     private static long GetEnd(in TypedRead<TKey> read, LoadResult loaded) =>
         loaded.TimeToLive is { Ticks: >= 0 } life ? read.SentAt + EntryLifetime.ToMilliseconds(life, 0) : long.MaxValue;
 
     private LocalObject<TValue>? Find(in TypedRead<TKey> read, in L2Result reply) =>
-        l1.Find(read.Key, read.Text) is LocalObjectEntry<TValue> { Object: var known }
+        l1.Find(read.Key, read.Text) is LocalObjectEntry<TValue> { Object: { IsRemoved: false } known }
         && UnsharedObject.IsLoadId(known.LoadId)
         && known.LoadId == reply.Entry?.ContentType
             ? known
@@ -149,7 +159,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
     // A token often ends at once, when the owner invalidates the previous entry. The next read can use the object.
     private void Store(in TypedRead<TKey> read, in L2Result reply, LocalObject<TValue> held, TValue? value)
     {
-        if (TryStoreAsHit(read, reply, held, value) || held.LoadId is null) return;
+        if (TryStoreAsHit(read, reply, held, value) || reply.ChangeToken is null) return;
         l1.Put(read.Key, read.Text, new LocalObjectEntry<TValue>(held));
     }
 
@@ -160,9 +170,10 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         long expiresAt = Math.Min(held.ExpiresAt, entryEnd);
         long now = _l2.Time.Now;
         EntryChangeToken? token = reply.ChangeToken;
-        if (token?.IsValid(now, _l2.GetEntryTime(now)) is false) token = null;
-        read.Nested?.Complete(
-            entry with { TimeToLive = TimeSpan.FromMilliseconds(expiresAt - read.SentAt) }, token?.Tags, value);
+        if (token?.IsValid(now, _l2.GetEntryTime(now)) is false || held.IsRemoved) token = null;
+
+        entry = entry with { TimeToLive = TimeSpan.FromMilliseconds(expiresAt - read.SentAt) };
+        read.Nested?.Complete(entry, token is null ? null : GetTags(held, token), value);
         if (token is null) return false;
 
         l1.Put(read.Key, read.Text, new LocalObjectEntry<TValue>(held, token, expiresAt));

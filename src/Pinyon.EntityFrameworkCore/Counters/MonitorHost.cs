@@ -8,7 +8,7 @@ namespace Pinyon.EntityFrameworkCore.Counters;
 
 /// <summary>The services and signals that the <see cref="DatabaseMonitor"/>s of an instance share.</summary>
 /// <param name="Node">The node whose removals are accounted for.</param>
-/// <param name="Group">A group of that node that tracks dependencies.</param>
+/// <param name="Group">A group of that node that tracks dependencies, if possible without a loader.</param>
 /// <param name="Reports">Carries the reports of commits.</param>
 /// <param name="Invalidator">Removes the tags of unexplained changes.</param>
 /// <param name="Notices">Receives the reasons for short lives.</param>

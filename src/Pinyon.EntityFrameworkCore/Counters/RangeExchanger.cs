@@ -23,6 +23,13 @@ internal sealed class RangeExchanger(MonitorHost host, ChangeLedger ledger, Orde
     /// <param name="isAwaited">Whether a joining instance is waiting for the ranges.</param>
     public async Task<UnexplainedChange[]> ExchangeAsync(ulong database, UnexplainedChange[] changes, bool isAwaited)
     {
+        // A loader's group has only the loader's keys, and no instance confirms the values that another has loaded.
+        if (host.Group.Api.HasLoader)
+        {
+            using (ledgerLock.Enter()) _joinsUntil = 0;
+            return changes;
+        }
+
         using var timeout = new CancellationTokenSource(Timeout, host.Time);
         var shared = new SharedRanges(host.Group, database);
         try

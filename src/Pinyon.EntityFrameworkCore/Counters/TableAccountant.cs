@@ -270,7 +270,8 @@ internal sealed class TableAccountant : ITableAccountant, IHostedService, IHealt
 
         PinyonNode node = _services.GetPinyonNode(_services.GetServices<InvalidatedCluster>().First().NodeKey);
         CacheGroup? group = node.Api.Groups.DeclaredNames.Order(StringComparer.Ordinal).Select(node.GetGroup)
-            .FirstOrDefault(each => each.Api is { HasLoader: false, Options.Tracking: not DependencyTracking.None });
+            .Where(each => each.Api.Options.Tracking is not DependencyTracking.None)
+            .MinBy(each => each.Api.HasLoader);
         return group is null
             ? null
             : new MonitorHost(

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Typed;
@@ -241,6 +242,16 @@ public sealed class LocalObjectTests
             _calls.Sum(call => call.Ids.Length).ShouldBeInRange(50, 100);
         },
         options => options.MaxTypedLocalBytes = 200_000);
+
+    [Fact]
+    public void A_hit_at_the_owner_is_unusable_if_the_reader_must_load() => Run(inClients: false, async () =>
+    {
+        int other = await LoadElsewhereAsync();
+
+        await GetAsync(other);
+
+        _instances[other].GetGroup(Group).Api.L2.Analyzer.GetTotals().Sum(row => row[Tally.UnusableHits]).ShouldBe(1);
+    });
 
     [Fact]
     public void A_reader_of_bytes_gets_no_JSON_and_a_write_is_refused() => Run(inClients: false, async () =>

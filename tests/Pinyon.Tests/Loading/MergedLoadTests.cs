@@ -29,6 +29,18 @@ public sealed class MergedLoadTests
         _calls.Sum(call => call.Keys.Length).ShouldBe(500);
     });
 
+    // A new process's first query can take longer than a request, because EF Core builds its model.
+    [Theory]
+    [MemberData(nameof(InClients))]
+    public void Slow_first_calls_fail_no_queued_caller(bool inClients) => Run(inClients, async () =>
+    {
+        string[] keys = CreateKeys(100);
+        Task isWarm = PassAsync(3_500);
+        _load = (_, _) => isWarm;
+
+        (await GetAllAsync(keys)).ShouldBe(keys);
+    });
+
     [Fact]
     public void A_lone_miss_is_not_delayed() => Run(inClients: false, async () =>
     {

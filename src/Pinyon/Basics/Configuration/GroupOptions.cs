@@ -130,7 +130,7 @@ public sealed class GroupOptions
     /// <summary>
     /// The timeout of one loader call, for which callers wait unless they cancel. The default is 10 seconds, and the
     /// maximum is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long. If you set
-    /// this option, a load may also be queued for this long, instead of for the request timeout.
+    /// this option, or if loads merge, a load may also be queued for this long, instead of for the request timeout.
     /// </summary>
     public TimeSpan LoadTimeout
     {

@@ -113,7 +113,7 @@ internal sealed class NodeInstruments : IDisposable
             "Reads that this node answered from its store, near cache or L1 cache, as hits or by miss cause, and reads "
             + "that failed without reaching an owner.");
         AddPatternCounter(PatternCount.UnusableHits, "{key}",
-            "Hits at a key's owner that were misses for HybridCache: unreadable, or kept only for fail-safe.");
+            "Hits at a key's owner that were misses for a .NET reader: unreadable, or kept only for fail-safe.");
         AddPatternCounter(PatternCount.Audits, "{audit}", "Hits whose value was compared with the origin.");
         AddGroupCounter("pinyon.failures", "{key}",
             "Keys for which a caller's operation failed, because the cache was unreachable, overloaded or too slow, or "

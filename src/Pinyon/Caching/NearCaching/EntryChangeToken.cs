@@ -72,20 +72,6 @@ internal sealed class EntryChangeToken(in CacheKey key, GroupChanges changes)
         _expiresAtEntryTime = sentAtEntryTime + lifetime;
     }
 
-    /// <summary>Lets the removal of further tags end this token. Call it before the token's first check.</summary>
-    /// <returns>False if each removal of these tags already affects the entry.</returns>
-    public bool AddTags(IReadOnlyList<string> tags)
-    {
-        HashSet<ulong> known = [];
-        foreach (ulong hash in new TagHashEnumerator(_tags)) known.Add(hash);
-        bool hasNewTags = false;
-        foreach (ulong hash in new TagHashEnumerator(TagList.Encode(tags))) hasNewTags |= !known.Contains(hash);
-        if (!hasNewTags || known.Contains(TagList.AnyHash)) return false;
-
-        _tags = TagList.Encode(TagList.Fit([.. TagList.DecodeNames(_tags), .. tags]));
-        return true;
-    }
-
     /// <summary>
     /// Returns whether the cached object may still be served: the token has not expired, neither the key nor its
     /// slot's owner has changed, and the read lease is still held. An owner has no lease, and must not have been
