@@ -56,8 +56,10 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
 
     private LoadResult[] Limit(LoadResult[] results, EntryDependencies reads, in CacheKey key)
     {
-        // The doubt about an unseen source applies only to the values for which nobody has chosen a lifetime.
         Dependency seen = reads.Combine();
+        seen = seen with { Tags = TagList.Fit(seen.Tags) };
+
+        // The doubt about an unseen source applies only to the values for which nobody has chosen a lifetime.
         Dependency all = results.Any(HasDefaultLifetime) && reads.FindUnseenSource() is { } unseen
             ? seen.LimitedBy(unseen with { Notice = UnseenSource })
             : seen;
@@ -76,7 +78,8 @@ internal sealed class TrackedLoader(IServiceProvider services, string? nodeKey, 
         if (result is null or { IsFailure: true } || LoadResultValidator.Validate(result) is not null) return result!;
         if (dependency.IsUnshareable) return result with { IsPrivate = true };
 
-        result = result with { Tags = TagList.Fit([.. result.Tags, .. dependency.Tags]) };
+        string[] tags = result.Tags is [] ? dependency.Tags : TagList.Fit([.. result.Tags, .. dependency.Tags]);
+        result = result with { Tags = tags };
         long now = Freshness.Clock.Now;
         long expiresAt = Math.Min(dependency.ExpiresAt, Freshness.GetServedUntil(dependency.Reads, now));
         if (expiresAt == long.MaxValue) return result;

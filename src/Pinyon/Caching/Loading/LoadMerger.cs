@@ -7,9 +7,9 @@ namespace Pinyon.Loading;
 /// merges the keys of different callers that wait for a permit.
 /// </summary>
 /// <remarks>
-/// A call accepts further keys while it is queued, so a miss waits for no timer, and the calls grow with the load. The
-/// model is the group commit of databases. A flight gets its version before it joins a call, and so before the loader
-/// reads the origin.
+/// A call accepts further keys until it has a permit and a thread, so a miss waits for no timer, and the calls grow
+/// with the load. The model is the group commit of databases. A flight gets its version before it joins a call, and so
+/// before the loader reads the origin.
 /// </remarks>
 internal sealed class LoadMerger(
     GroupOptions options, LoaderRunner runner, LoadFailureLog failures, MonotonicTime clock)
@@ -22,7 +22,7 @@ internal sealed class LoadMerger(
 
     private readonly OrderedLock _lock = new();
 
-    // The queued calls that accept further keys.
+    // The calls that accept further keys.
     private readonly Dictionary<(string Partition, LoadPurpose Purpose), LoaderInvocation> _open = [];
 
     /// <summary>Divides one caller's items into those that may share a call.</summary>

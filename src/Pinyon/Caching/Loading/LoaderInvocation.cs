@@ -39,6 +39,7 @@ internal sealed class LoaderInvocation
     private int _awaitedFlights;
     private int _hasStarted;
     private int _isCompleted;
+    private volatile bool _isClosed;
     // The concurrency permit is released when this count reaches zero. It is decremented once when the loader stops
     // occupying its thread, and once when this loader call has completed. A call that was rejected has no
     // permit, and its count never reaches zero.
@@ -73,7 +74,7 @@ internal sealed class LoaderInvocation
     }
 
     /// <summary>
-    /// Is invoked before this call starts or completes, and must prevent further calls of <see cref="TryAdd"/>. Null
+    /// Is invoked before the loader runs or fails, and must prevent further calls of <see cref="TryAdd"/>. Null
     /// if the call has only its first request.
     /// </summary>
     public Action<LoaderInvocation>? OnClosing { private get; init; }
@@ -84,7 +85,7 @@ internal sealed class LoaderInvocation
     public IReadOnlyList<Flight> Flights => _flights;
 
     /// <summary>Whether this call has one key, and cannot get another.</summary>
-    public bool IsAlone => (OnClosing is null || HasStarted) && _flights.Count == 1;
+    public bool IsAlone => (OnClosing is null || _isClosed) && _flights.Count == 1;
 
     /// <summary>
     /// Whether this loader call has left the queue, because the limit on concurrent loads allowed it to run.
@@ -167,15 +168,18 @@ internal sealed class LoaderInvocation
 
     private void Reject() => Fail(LoadResult.Busy);
 
-    private void Fail(LoadResult failure)
+    private void Fail(LoadResult failure) => Complete([.. Close().Select(_ => failure)], cancelsLoader: true);
+
+    // Returns the final flights.
+    private List<Flight> Close()
     {
         OnClosing?.Invoke(this);
-        Complete([.. Flights.Select(_ => failure)], cancelsLoader: true);
+        _isClosed = true;
+        return _flights;
     }
 
     private void Run()
     {
-        OnClosing?.Invoke(this);
         var cancellation = new CancellationTokenSource();
         _cancellation = cancellation;
         if (_permit.IsBorrowed) _loader.ChangeCapacity(1);
@@ -194,14 +198,14 @@ internal sealed class LoaderInvocation
             _timeoutTimer = _time.CreateTimer(
                 static call => ((LoaderInvocation)call!).Abort(), this, _loader.Timeout, Timeout.InfiniteTimeSpan);
             ContinueSynchronously(
-                _loader.StartAsync(Flights, _first.Purpose, _trace, _lender, cancellation.Token),
+                _loader.StartAsync(Close, _first.Purpose, _trace, _lender, cancellation.Token),
                 static (begin, call) => ((LoaderInvocation)call!).OnThreadReleased(begin.Result));
         }
         catch (Exception exception)
         {
             // The loader could not be started, so complete the load of each key with the error. Otherwise these loads
             // would stay in progress forever, and every later caller for those keys would wait for them.
-            Complete(LoaderInvoker.FailAll(Flights, ExceptionText.GetMessage(exception)));
+            Complete(LoaderInvoker.FailAll(Close(), ExceptionText.GetMessage(exception)));
             ReleasePermitReference();
         }
     }

@@ -31,43 +31,29 @@ internal sealed class LoaderInvoker(
         (Scheduler as DedicatedThreadScheduler)?.ChangeMaxThreads(ThreadsPerLoad * loads);
 
     /// <summary>
-    /// Starts the loader for the keys of <paramref name="flights"/> on a loader thread, in a context that has only
-    /// <paramref name="trace"/> and <paramref name="lender"/>. Never throws.
+    /// Starts the loader on a loader thread, in a context that has only <paramref name="trace"/> and
+    /// <paramref name="lender"/>. That thread gets the keys from <paramref name="takeFlights"/>.
     /// </summary>
     /// <returns>
     /// An outer task that completes when the loader no longer occupies that thread, because it has returned or is
     /// awaiting. The inner task provides one result per key, in the same order.
     /// </returns>
+    /// <exception cref="TaskSchedulerException">No thread could be started.</exception>
     public Task<Task<LoadResult[]>> StartAsync(
-        IReadOnlyList<Flight> flights,
+        Func<IReadOnlyList<Flight>> takeFlights,
         LoadPurpose purpose,
         Activity? trace,
         PermitLender lender,
         CancellationToken cancellationToken)
     {
-        LoadContext context = purpose is LoadPurpose.Refresh ? _refreshContext : _loadContext;
-        if (flights is [{ Validator: { } validator }] && !LoadResult.IsLocalValidator(validator))
-        {
-            context = context with { Validator = validator };
-        }
+        return Task.Factory.StartNew(
+            () => ConfirmOrCallAsync(takeFlights(), CallAsync),
+            CancellationToken.None,
+            TaskCreationOptions.DenyChildAttach | TaskCreationOptions.LongRunning,
+            Scheduler);
 
-        if (options.ReportsProgress) context = context with { ReportProgress = flights[0].Call!.RestartTimeout };
-        bool mayConfirm = options.ConfirmValue is not null && flights.Any(static each => each.Validator is not null);
-        try
-        {
-            return Task.Factory.StartNew(
-                () => mayConfirm ? ConfirmOrCallAsync(flights, CallAsync) : CallAsync(flights),
-                CancellationToken.None,
-                TaskCreationOptions.DenyChildAttach | TaskCreationOptions.LongRunning,
-                Scheduler);
-        }
-        catch (TaskSchedulerException exception)
-        {
-            return Task.FromResult(Task.FromResult(FailAll(flights, ExceptionText.GetMessage(exception))));
-        }
-
-        Task<LoadResult[]> CallAsync(IReadOnlyList<Flight> part) =>
-            InvokeAsync(part, context, trace, lender, cancellationToken);
+        Task<LoadResult[]> CallAsync(IReadOnlyList<Flight> flights) =>
+            InvokeAsync(flights, CreateContext(flights, purpose), trace, lender, cancellationToken);
     }
 
     /// <summary>
@@ -91,10 +77,22 @@ internal sealed class LoaderInvoker(
         TaskCreationOptions.DenyChildAttach,
         Scheduler));
 
+    private LoadContext CreateContext(IReadOnlyList<Flight> flights, LoadPurpose purpose)
+    {
+        LoadContext context = purpose is LoadPurpose.Refresh ? _refreshContext : _loadContext;
+        if (options.ReportsProgress) context = context with { ReportProgress = flights[0].Call!.RestartTimeout };
+        return flights is [{ Validator: { } validator }] && !LoadResult.IsLocalValidator(validator)
+            ? context with { Validator = validator }
+            : context;
+    }
+
     // Calls the loader only for the keys whose expired values the group cannot confirm.
     private async Task<LoadResult[]> ConfirmOrCallAsync(
         IReadOnlyList<Flight> flights, Func<IReadOnlyList<Flight>, Task<LoadResult[]>> call)
     {
+        bool mayConfirm = options.ConfirmValue is not null && flights.Any(static each => each.Validator is not null);
+        if (!mayConfirm) return await call(flights);
+
         LoadResult?[] results = await Task.WhenAll(flights.Select(flight => options.ConfirmValue!(flight.Validator)));
         Flight[] rest = [.. flights.Where((_, index) => results[index] is null)];
         Queue<LoadResult> loaded = new(rest.Length == 0 ? [] : await call(rest));
