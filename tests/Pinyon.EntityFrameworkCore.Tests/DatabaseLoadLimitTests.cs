@@ -27,7 +27,9 @@ public sealed class DatabaseLoadLimitTests
             where T : notnull
         {
             Task<string> text = Task.FromResult("");
-            Task<Dictionary<int, string>> texts = Task.FromResult<Dictionary<int, string>>([]);
+            
+            // Strings do not merge. Keys that do have a limit of their own.
+            Task<Dictionary<string, string>> texts = Task.FromResult<Dictionary<string, string>>([]);
             Func<PinyonBuilder, PinyonBuilder>[] ways =
             [
                 pinyon => pinyon.AddGroup<int, T, string>(Group, (_, _, _) => text),
@@ -36,15 +38,17 @@ public sealed class DatabaseLoadLimitTests
                 pinyon => pinyon.AddGroup<int, T, string>(Group, (_, _, _) => ValueTask.FromResult("")),
                 pinyon => pinyon.AddGroup<int, T, Uri, string>(Group, (_, _, _, _) => ValueTask.FromResult("")),
                 pinyon => pinyon.AddGroup<int, Uri, T, Uri, string>(Group, (_, _, _, _, _) => ValueTask.FromResult("")),
-                pinyon => pinyon.AddBatchGroup<int, T, string>(Group, (_, _, _) => texts),
-                pinyon => pinyon.AddBatchGroup<int, Uri, T, string>(Group, (_, _, _, _) => texts),
-                pinyon => pinyon.AddBatchGroup<int, T, Uri, Uri, string>(Group, (_, _, _, _, _) => texts),
+                pinyon => pinyon.AddBatchGroup<string, T, string>(Group, (_, _, _) => texts),
+                pinyon => pinyon.AddBatchGroup<string, Uri, T, string>(Group, (_, _, _, _) => texts),
+                pinyon => pinyon.AddBatchGroup<string, T, Uri, Uri, string>(Group, (_, _, _, _, _) => texts),
                 pinyon => pinyon.AddTypedGroup<string, Loader<T>>(Group),
                 pinyon => pinyon.AddGroup<Loader<T>>(Group),
                 pinyon => pinyon.Services.AddScoped<IRowLoader, Loader<T>>().AddPinyon().AddGroup<IRowLoader>(Group),
             ];
 
             ways.Select(GetLimit).ShouldBe(ways.Select(_ => limit), $"{typeof(T)}");
+            GetLimit(each => each.AddBatchGroup<int, string>(Group, (int[] _, T _) => new Dictionary<int, string>()))
+                .ShouldBe(8);
         }
     }
 

@@ -39,9 +39,12 @@ internal sealed record LocalObject<T>(L1Value<T> Value, long RetainedUntil)
 
     /// <summary>
     /// Has the version and the tags of that later load, or is null. They can differ from the entry's, because a result
-    /// has the tags of all keys in its call. Every instance hears of every removal, so this token needs no grant.
+    /// has the tags of all keys in its call. A connected node hears of all removals, so this token needs no grant.
     /// </summary>
     public EntryChangeToken? Removals { get; init; }
+
+    /// <summary>The node's count of outages before that later load. A removal during one may stay unknown.</summary>
+    public long? OpenCount { get; init; }
 
     public bool IsRemoved => Removals?.CheckRemovals() is false;
 }

@@ -40,7 +40,8 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
     public bool TryRead(in TypedRead<TKey> read, in L2Result reply, out TValue? value)
     {
         value = default;
-        if (Find(read, reply) is not { } known || read.SentAt >= known.ExpiresAt) return false;
+        if (Find(read, reply) is not { } known) return false;
+        if (read.SentAt >= known.ExpiresAt && reply.Entry is not { Status: CacheEntryStatus.Stale }) return false;
         if (!known.Value.TryRead(out value)) return false;
 
         TryStoreAsHit(read, reply, known, value);
@@ -94,6 +95,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
             Batch = read.Batch,
         };
         ulong version = _l2.NextVersion();
+        long openCount = _l2.OpenCount;
         EntryChangeToken? removals = _l2.CreateChangeToken(read.StoredKey, version, tags: [], readAt: 0);
         LoadResult loaded = await _l2.Unshared.LoadAsync(load, cancellationToken);
         if (loaded.Status is LoadStatus.NotModified)
@@ -121,7 +123,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         if (loaded.IsStorable && reply.Entry is { } entry && removals is not null)
         {
             removals.Describe(version, [.. loaded.Tags], readAt: 0);
-            held = held with { LoadId = entry.ContentType, Removals = removals };
+            held = held with { LoadId = entry.ContentType, Removals = removals, OpenCount = openCount };
             Store(read, reply, held with { ExpiresAt = GetEnd(read, loaded), Validator = loaded.Validator }, copy);
         }
 
@@ -138,6 +140,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
     private LocalObject<TValue>? Find(in TypedRead<TKey> read, in L2Result reply) =>
         l1.Find(read.Key, read.Text) is LocalObjectEntry<TValue> { Object: { IsRemoved: false } known }
         && UnsharedObject.IsLoadId(known.LoadId)
+        && (known.OpenCount ?? _l2.OpenCount) == _l2.OpenCount
         && known.LoadId == reply.Entry?.ContentType
             ? known
             : null;
@@ -152,6 +155,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
         TimeSpan? life = loaded.Validator is null ? loaded.TimeToLive ?? group.Options.LoadedTimeToLive : null;
         long retention =
             life is { Ticks: >= 0 } ? EntryLifetime.ToMilliseconds(life, 0) : EntryLifetime.MaxMilliseconds;
+        retention += EntryLifetime.ToMilliseconds(group.Options.StaleIfError, 0);
         held = held with { Size = held.Size + (sizeof(char) * text.Length) };
         return new LocalObject<TValue>(held, RetainedUntil: _l2.EntryTime.Now + (loaded.IsStorable ? retention : 0));
     }

@@ -7,8 +7,10 @@ public sealed class BatchFactoryOverlapTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public void A_key_that_needs_the_factory_later_waits_for_its_running_call() => VirtualCluster.Run(
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_key_that_needs_the_factory_later_waits_for_its_running_call(bool isReadByFactory) => VirtualCluster.Run(
         nodes: 1,
         pinyon => pinyon.AddHybridCache(),
         async cluster =>
@@ -30,7 +32,7 @@ public sealed class BatchFactoryOverlapTests
             await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(100));
             await cache.RemoveAsync("a", Cancellation);
             await other;
-            await batch;
+            (await Task.WhenAny(batch, cluster.AdvanceAsync(TimeSpan.FromSeconds(3)))).ShouldBe(batch);
 
             events.ShouldBe(["start b", "end", "start a", "end"]);
 
@@ -39,6 +41,11 @@ public sealed class BatchFactoryOverlapTests
             {
                 events.Add($"start {keys.Single()}");
                 await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+                if (isReadByFactory)
+                {
+                    await cache.GetOrCreateAsync("a", _ => new ValueTask<string>("a"), cancellationToken: token);
+                }
+
                 events.Add("end");
                 return keys.ToDictionary(key => key);
             }

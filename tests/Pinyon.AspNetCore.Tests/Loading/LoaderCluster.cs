@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Pinyon.Configuration;
@@ -169,10 +170,13 @@ internal sealed class LoaderCluster(LoaderKind kind) : IAsyncDisposable
         }
     }
 
-    /// <summary>An object whose text JSON cannot restore.</summary>
+    /// <summary>An object whose text JSON cannot restore, and which no instance can keep.</summary>
     public sealed class Unshared
     {
         public string? Text { get; private set; }
+
+        [JsonIgnore]
+        public Action OnChanged { get; } = () => { };
 
         public Unshared With(string text)
         {

@@ -40,6 +40,21 @@ public sealed class LocalObjectTests
         _calls.Select(call => call.Instance).Order().ShouldBe([0, 1]);
     });
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_kept_object_is_a_local_hit(bool inClients) => Run(inClients, async () =>
+    {
+        for (int read = 0; read < 4; read++) await GetAsync(read % 2);
+        long before = CountHits();
+
+        for (int read = 0; read < 10; read++) await GetAsync(read % 2);
+
+        (CountHits() - before).ShouldBe(10);
+
+        long CountHits() => _instances.Sum(instance => instance.GetGroup(Group).Api.L2.Counters.L1Hits.Value);
+    });
+
     [Fact]
     public void A_callers_changes_reach_no_other_caller() => Run(inClients: false, async () =>
     {
@@ -127,6 +142,41 @@ public sealed class LocalObjectTests
         _revision++;
 
         await PassAsync(milliseconds);
+
+        (await GetAsync(other)).Revision.ShouldBe(1);
+    });
+
+    [Fact]
+    public void An_expired_object_stands_in_for_a_failing_origin() => Run(
+        inClients: false,
+        async () =>
+        {
+            _entryOptions = (_, _) => new() { TimeToLive = TimeSpan.FromSeconds(5) };
+            for (int read = 0; read < 4; read++) await GetAsync(read % 2);
+            _create = _ => throw new InvalidOperationException("The database is down.");
+
+            await PassAsync(30_000);
+
+            for (int read = 0; read < 4; read++) (await GetAsync(read % 2)).Id.ShouldBe(1);
+        },
+        options => options.GetOrAddGroup(Group).StaleIfError = TimeSpan.FromMinutes(1));
+
+    // The members forget a removal after ten minutes, without waiting for clients.
+    [Fact]
+    public void A_client_keeps_no_object_of_its_own_through_an_outage() => Run(inClients: true, async () =>
+    {
+        _entryOptions = (_, _) => new() { TimeToLive = Timeout.InfiniteTimeSpan };
+        int other = await LoadElsewhereAsync();
+        _entryOptions = (_, _) => new() { TimeToLive = Timeout.InfiniteTimeSpan, Tags = ["further"] };
+        await GetAsync(other);
+        _cluster.Partition(_instances[other]);
+        await PassAsync(20_000);
+
+        _revision++;
+        await Orders(1 - other).RemoveByTagAsync("further", Cancellation);
+        await _cluster.AdvanceAsync(TimeSpan.FromMinutes(15));
+        await _cluster.HealAsync();
+        await PassAsync(20_000);
 
         (await GetAsync(other)).Revision.ShouldBe(1);
     });

@@ -142,6 +142,32 @@ public sealed class MergedLoadTests
         group => group.RefreshAfter = TimeSpan.FromSeconds(5));
 
     [Fact]
+    public void A_confirmed_value_does_not_gain_the_time_of_the_other_keys_load() => Run(
+        inClients: false,
+        async () =>
+        {
+            CacheGroup group = _instances[0].GetGroup(Group);
+            string[] keys = [.. CreateKeys(20).Where(key => group.GetOwner(key) == group.GetOwner("t0:0")).Take(2)];
+            await GetAsync(0, keys[0]);
+            await PassAsync(2_000);
+            _load = (_, _) => PassAsync(1_500);
+
+            (await GetManyAsync(0, keys)).ShouldBe(keys);
+
+            CacheEntry? renewed = await group.GetIfPresentAsync(keys[0]);
+            renewed.ShouldNotBeNull().TimeToLive!.Value.TotalMilliseconds.ShouldBeInRange(2_000, 2_500);
+        },
+        group =>
+        {
+            group.TimeToLive = TimeSpan.FromSeconds(1);
+            LoadResult confirmed = LoadResult.NotModified with { TimeToLive = TimeSpan.FromSeconds(4) };
+            group.ConfirmValue = validator => Task.FromResult(validator is null ? null : confirmed);
+            BatchCacheLoader load = group.BatchLoader!;
+            group.BatchLoader = async (keys, context, token) =>
+                [.. (await load(keys, context, token)).Select(result => result with { Validator = "pinyon:1" })];
+        });
+
+    [Fact]
     public void A_key_that_is_removed_while_it_is_queued_is_not_twice_in_a_call() => Run(inClients: false, async () =>
     {
         string[] keys = CreateKeys(100);

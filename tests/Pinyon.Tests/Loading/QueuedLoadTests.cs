@@ -29,6 +29,20 @@ public sealed class QueuedLoadTests
             rounds.ShouldBeLessThan((1.2 * count / 16 / nodes) + 2);
         });
 
+    // A new process's first query can take longer than a request, because EF Core builds its model.
+    [Fact]
+    public void The_default_limit_of_a_database_fails_no_caller_behind_slow_first_loads() => VirtualOrigin.Run(
+        nodes: 1,
+        group => group.LoadsFromDatabase = true,
+        async origin =>
+        {
+            origin.Latency = _ => origin.Requests <= 16 ? 3_500 : 10;
+
+            Reply[] replies = await Task.WhenAll(GroupCluster.CreateKeys(32).Select(key => origin.GetAsync(key)));
+
+            replies.ShouldAllBe(reply => reply.Text == "nut");
+        });
+
     [Fact]
     public void A_single_read_does_not_wait_for_the_end_of_a_batch() => VirtualOrigin.Run(
         nodes: 1,

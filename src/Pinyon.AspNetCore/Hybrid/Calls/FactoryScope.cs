@@ -38,6 +38,9 @@ internal sealed class FactoryScope(
     /// <summary>Returns whether reads are recorded at the moment, or is null if they always are.</summary>
     public Func<bool>? IsTracking { get; set; }
 
+    /// <summary>Returns whether another key's load may have to wait for this factory, or is null if none can.</summary>
+    public Func<string, bool>? MayBlock { private get; set; }
+
     /// <summary>The innermost running factory, if it has a <see cref="Caller"/>.</summary>
     public static FactoryScope? CurrentRun =>
         IsThreadInFactory && Current.Value is { _isDisposed: false, Caller: not null } scope ? scope : null;
@@ -101,5 +104,5 @@ internal sealed class FactoryScope(
     }
 
     private bool IsActiveFor(object otherCache, string otherKey) =>
-        !_isDisposed && cache == otherCache && keys.Contains(otherKey);
+        !_isDisposed && cache == otherCache && (keys.Contains(otherKey) || MayBlock?.Invoke(otherKey) is true);
 }

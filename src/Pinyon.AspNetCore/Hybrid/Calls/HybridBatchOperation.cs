@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.Loading;
@@ -16,6 +17,7 @@ internal sealed class HybridBatchOperation<T>(
     private readonly LoadBatchScheduler _scheduler = new(components.Time);
     private readonly FactoryCaller _caller = new(TimeProvider.System.GetTimestamp());
     private readonly List<(string Key, Func<CancellationToken, Task<(bool Found, T? Value)>> Read)> _reads = [];
+    private readonly ConcurrentDictionary<string, bool> _unfinishedKeys = new(StringComparer.Ordinal);
     private Task _lastFactoryCall = Task.CompletedTask;
 
     /// <summary>Adds a key that is read from the cache, and loaded if it is missing.</summary>
@@ -74,7 +76,9 @@ internal sealed class HybridBatchOperation<T>(
             return await PauseAfterAsync(member, reader.TryGetAsync<T>(call, cancellationToken).AsTask());
         }
 
+        _unfinishedKeys[call.KeyText] = true;
         T value = await reader.GetOrCreateAsync<T>(call, LoadAsync, audits: false, cancellationToken);
+        _unfinishedKeys.TryRemove(call.KeyText, out _);
         return (!member.IsOmitted, value);
 
         async ValueTask<T> LoadAsync(PinyonEntryContext context, CancellationToken token)
@@ -127,6 +131,7 @@ internal sealed class HybridBatchOperation<T>(
         Dictionary<string, PinyonEntryContext> contexts = loads.ToDictionary(StringComparer.Ordinal);
         EntryDependencies? dependencies = components.CreateDependencies();
         using var running = FactoryScope.Enter(components, contexts.Keys, dependencies, _caller);
+        running.MayBlock = _unfinishedKeys.ContainsKey;
         try
         {
             IReadOnlyDictionary<string, T> loaded = await factory([.. contexts.Keys], contexts, cancellationToken)

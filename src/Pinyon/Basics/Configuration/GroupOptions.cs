@@ -130,7 +130,8 @@ public sealed class GroupOptions
     /// <summary>
     /// The timeout of one loader call, for which callers wait unless they cancel. The default is 10 seconds, and the
     /// maximum is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long. If you set
-    /// this option, or if loads merge, a load may also be queued for this long, instead of for the request timeout.
+    /// this option, or if that limit defaults to 8 or 16, a load may also be queued for this long, instead of for the
+    /// request timeout.
     /// </summary>
     public TimeSpan LoadTimeout
     {
@@ -402,6 +403,9 @@ public sealed class GroupOptions
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
 
     internal bool MergesLoads => BatchLoader is not null && MergeLoadsBy is not null;
+
+    /// <summary>Whether the loader has lowered the default of <see cref="MaxConcurrentLoads"/>.</summary>
+    internal bool HasLowDefaultLimit => DefaultMaxConcurrentLoads < DefaultLoads;
 
     private int DefaultMaxConcurrentLoads => this switch
     {

@@ -48,10 +48,7 @@ internal static class SettingsComparer
     private static bool IsConfigured(GroupSetting setting, GroupOptions options) =>
         setting != GroupSettings.Loader
         && setting.Get(options) != GroupSettings.GetDefault(setting)
-        && !IsLoadersOwnLimit(setting, options);
-
-    private static bool IsLoadersOwnLimit(GroupSetting setting, GroupOptions options) =>
-        setting.Name is nameof(GroupOptions.MaxConcurrentLoads) && (options.LoadsFromDatabase || options.MergesLoads);
+        && (setting.Name, options.HasLowDefaultLimit) is not (nameof(GroupOptions.MaxConcurrentLoads), true);
 
     // Members agree on a default replica count by themselves, as soon as they have each other's announcements.
     private static bool AreBothDefaults(GroupOptions options, GroupDefinition other) =>

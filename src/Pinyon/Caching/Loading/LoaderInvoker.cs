@@ -9,7 +9,7 @@ namespace Pinyon.Loading;
 /// failed <see cref="LoadResult"/> values.
 /// </summary>
 internal sealed class LoaderInvoker(
-    GroupOptions options, RequestLog log, LoadFailureLog failures, BackgroundTasks tasks)
+    GroupOptions options, RequestLog log, LoadFailureLog failures, BackgroundTasks tasks, MonotonicTime time)
 {
     /// <summary>Each load can need two threads: one for the loader, and one for its cancellation.</summary>
     private const int ThreadsPerLoad = 2;
@@ -95,8 +95,14 @@ internal sealed class LoaderInvoker(
 
         LoadResult?[] results = await Task.WhenAll(flights.Select(flight => options.ConfirmValue!(flight.Validator)));
         Flight[] rest = [.. flights.Where((_, index) => results[index] is null)];
+        TimeSpan confirmedAt = time.PreciseNow;
         Queue<LoadResult> loaded = new(rest.Length == 0 ? [] : await call(rest));
-        return Array.ConvertAll(results, result => result ?? loaded.Dequeue());
+
+        // A lifetime counts from the end of this call.
+        TimeSpan elapsed = time.PreciseNow - confirmedAt;
+        return Array.ConvertAll(results, result => result is { TimeToLive: { } life }
+            ? result with { TimeToLive = life > elapsed ? life - elapsed : TimeSpan.Zero }
+            : loaded.Dequeue());
     }
 
     private async Task<LoadResult[]> InvokeAsync(

@@ -200,8 +200,8 @@ internal sealed class ReadThroughLoader(
     // Returns how long a load may wait for a permit, if its request has the given timeout.
     private TimeSpan GetQueueTimeout(TimeSpan timeout)
     {
-        // A group that merges has few permits on purpose, so its callers wait for a slow call as if it were their own.
-        TimeSpan? longer = options.MergesLoads ? options.LoadTimeout : options.ExplicitLoadTimeout;
+        // Such a group has few permits by default, so its callers wait for a slow call as if it were their own.
+        TimeSpan? longer = options.HasLowDefaultLimit ? options.LoadTimeout : options.ExplicitLoadTimeout;
         bool mayWaitLonger = longer > timeout && Limiter.QueueLength < MaxLongQueueLength;
         return mayWaitLonger ? options.LoadTimeout : timeout;
     }

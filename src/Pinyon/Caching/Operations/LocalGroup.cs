@@ -304,7 +304,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     public void StartLoader()
     {
         var failures = new LoadFailureLog(Name, _node.Logger, _node.Time);
-        var invoker = new LoaderInvoker(Options, _node.RequestLog, failures, _node.Tasks);
+        var invoker = new LoaderInvoker(Options, _node.RequestLog, failures, _node.Tasks, _node.Time);
         var runner = new LoaderRunner(Options, invoker, _node.Time, _node.TimeProvider);
         Loader = new ReadThroughLoader(
             Options, LoadResults, Flights!, Origin, Events, Counters, runner, failures, _node.Time, _node.TimeProvider);

@@ -53,6 +53,9 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     /// <inheritdoc cref="StartGate.IsCutOff"/>
     public bool IsCutOff => views.LocalState.StartGate.IsCutOff;
 
+    /// <inheritdoc cref="StartGate.OpenCount"/>
+    public long OpenCount => views.LocalState.StartGate.OpenCount;
+
     public BackgroundTasks Tasks => node.Tasks;
 
     public GroupCounters Counters => router.LocalGroup.Counters;
