@@ -10,7 +10,7 @@ public sealed class BatchFactoryOverlapTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_key_that_needs_the_factory_later_waits_for_its_running_call(bool isReadByFactory) => VirtualCluster.Run(
+    public void A_late_key_waits_for_the_factorys_running_call(bool isReadByFactory) => VirtualCluster.Run(
         nodes: 1,
         pinyon => pinyon.AddHybridCache(),
         async cluster =>
