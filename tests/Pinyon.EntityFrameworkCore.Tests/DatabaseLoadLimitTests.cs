@@ -27,7 +27,7 @@ public sealed class DatabaseLoadLimitTests
             where T : notnull
         {
             Task<string> text = Task.FromResult("");
-            
+
             // Strings do not merge. Keys that do have a limit of their own.
             Task<Dictionary<string, string>> texts = Task.FromResult<Dictionary<string, string>>([]);
             Func<PinyonBuilder, PinyonBuilder>[] ways =

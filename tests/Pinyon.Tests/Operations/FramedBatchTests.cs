@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Messages;
 using Pinyon.Requests;
 
@@ -23,6 +24,9 @@ public sealed class FramedBatchTests : IAsyncDisposable
             Deadline = router.CreateDeadline(),
             Token = CancellationToken.None,
         };
+
+        // Count the batch as a call does when it sends one. Otherwise its end would resume a caller that is not there.
+        GetPendingCount(call)++;
         _batch = new FramedBatch(call, owner: null, replicas: 0);
         _batch.Add(0);
         _batch.Add(1);
@@ -60,6 +64,9 @@ public sealed class FramedBatchTests : IAsyncDisposable
         (await Should.ThrowAsync<PeerException>(reply)).ShouldBeSameAs(_timeout);
         _replyMemory.TryReserve(1).ShouldBeTrue();
     }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_pending")]
+    private static extern ref int GetPendingCount(FramedCall call);
 
     private PeerReply CreateReply()
     {
