@@ -14,7 +14,7 @@ public sealed partial class NameTests
         "IBufferWriter", "IHostEnvironment.ApplicationName", "IMemoryCache", "IChangeToken", "ImmutableArray",
         "JsonElement", "OperationCanceledException", "NotSupportedException", "DateTime", "Lazy",
         "ReferenceEqualityComparer", "ReadOnlyCollection", "CacheView", "IEnumerable",
-        "AllowAnonymous", "RequireAuthorization", "IParsable", "IFormattable",
+        "AllowAnonymous", "RequireAuthorization", "IParsable", "IFormattable", "HashSet",
 
         // NodaTime
         "LocalDate",
