@@ -51,7 +51,7 @@ internal sealed class RecentReadTable(MemoryBudget memory)
         return ref set[way];
     }
 
-    private static ushort GetTag(ulong keyHash) => (ushort)(keyHash >> 48);
+    private static uint GetTag(ulong keyHash) => (uint)(keyHash >> 40);
 
     private static Span<RecentRead> GetSet(RecentRead[] reads, ulong keyHash) =>
         reads.AsSpan((int)keyHash & (reads.Length - Ways), Ways);
@@ -91,8 +91,23 @@ internal struct RecentRead
     /// <summary>The low bits of the monotonic time of the read, or of the time at which its copy expires.</summary>
     public int Time;
 
-    public ushort Tag;
     public ReadState State;
+
+    private ushort _lowTag;
+    private byte _highTag;
+
+    /// <summary>
+    /// 24 bits of the key's hash. With 16, one table in eight confuses two of 24,000 keys, and neither gets a copy.
+    /// </summary>
+    public uint Tag
+    {
+        readonly get => ((uint)_highTag << 16) | _lowTag;
+        init
+        {
+            _lowTag = (ushort)value;
+            _highTag = (byte)(value >> 16);
+        }
+    }
 
     /// <summary>Returns the milliseconds since <see cref="Time"/>, which are negative while a copy lives.</summary>
     public readonly int GetAge(long now) => (int)now - Time;
