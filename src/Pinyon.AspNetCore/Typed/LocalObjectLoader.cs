@@ -118,7 +118,7 @@ internal sealed class LocalObjectLoader<TKey, TValue>(
             return original.IsConsumed ? throw new NotSupportedException(original.Loss) : (original.Value, null);
         }
 
-        // 3. Keep the snapshot for the entry. A reader without a token has not been admitted to L1.
+        // 3. Keep the snapshot for the entry, and give the caller a copy of it.
         TValue copy = held.Value.Read();
         if (loaded.IsStorable && reply.Entry is { } entry && removals is not null)
         {

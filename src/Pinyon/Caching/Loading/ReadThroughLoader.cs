@@ -48,8 +48,9 @@ internal sealed class ReadThroughLoader(
     // so that further reads can join it.
 
     /// <summary>
-    /// The number of queued background refreshes at which no more are added. No caller waits for a refresh, so a slow
-    /// origin could otherwise queue one for every entry. A later read starts the skipped refresh.
+    /// The number of queued calls for background refreshes at which no refresh is added. A merged call has up to
+    /// <see cref="LoadMerger.MaxMergedKeys"/> keys. No caller waits for a refresh, so a slow origin could otherwise
+    /// queue one for every entry. A later read starts the skipped refresh.
     /// </summary>
     public const int MaxQueuedRefreshes = 1_024;
 
